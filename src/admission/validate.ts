@@ -147,17 +147,20 @@ type ValidationInput = Readonly<{
 }>
 
 /**
- * Lists the kinds that the object references and returns the problems with its references. Returns none if listing
- * fails, because a warning is no reason to deny the object.
+ * Lists the resources that the `unresolved` references point to, and validates the object again with those objects.
+ * Returns the errors and missing references that it then has, which the caller reports as warnings. Returns none if
+ * listing fails, because a warning is no reason to deny the object.
  */
 async function checkReferences(
-  unknown: readonly Problem[],
+  unresolved: readonly Problem[],
   reader: LiveReader,
   { object, existing, scope, compute }: ValidationInput,
 ): Promise<readonly Problem[]> {
-  const kinds = new Set(unknown.flatMap(({ code }) => REFERENCED_RESOURCES.get(code) ?? []))
+  const resources = new Set(unresolved.flatMap(({ code }) => REFERENCED_RESOURCES.get(code) ?? []))
   try {
-    const referenced = await Promise.all(Array.from(kinds, (kind) => listFromApiServer(reader, kind, scope.namespace)))
+    const referenced = await Promise.all(
+      Array.from(resources, (resource) => listFromApiServer(reader, resource, scope.namespace)),
+    )
     const { errors, missing } = await compute(() =>
       validateWithExistingObjects(object, [...existing, ...referenced.flat()], scope),
     )
@@ -199,6 +202,7 @@ function toAdmissionDecision(
   { errors, warnings, missing }: ObjectValidation,
   extraWarnings: readonly string[] = [],
 ): AdmissionDecision {
+  // Each of these problems names a missing object, so "until then" means until that object exists.
   const referenceWarnings = missing.map(
     (problem) => `${formatAdmissionProblem(problem)} Until then, the affected nodes keep their BGP configuration.`,
   )
@@ -297,7 +301,7 @@ export function validateWithExistingObjects(
   scope: LoadConfigOptions,
 ): ObjectValidation {
   const structure = validateAgainstCrdSchema(candidate)
-  if (!structure.ok) return { errors: structure.problems.filter(isError), warnings: [], missing: [] }
+  if (!structure.ok) return { errors: structure.problems.filter(isPermanentError), warnings: [], missing: [] }
 
   const readable = existing.flatMap(normalizeStoredObject)
   const key = getObjectKey(candidate)
@@ -305,7 +309,7 @@ export function validateWithExistingObjects(
   const after = loadConfig([...others, structure.object], scope).problems
 
   const isAboutCandidate = ({ object }: Problem) => getObjectRefKey(object) === key
-  const errors = after.filter(isError)
+  const errors = after.filter(isPermanentError)
   // The previous configuration is loaded only if other objects have errors, to tell which of those errors are new.
   const previousProblems = errors.every(isAboutCandidate) ? [] : loadConfig(readable, scope).problems
   const before = new Set(previousProblems.map(formatProblemKey))
@@ -313,8 +317,7 @@ export function validateWithExistingObjects(
   return {
     errors: errors.filter((problem) => isAboutCandidate(problem) || !before.has(formatProblemKey(problem))),
     warnings: after.filter((problem) => problem.severity === 'warning' && isAboutCandidate(problem)),
-    // An error is transient if it is about a reference to an object that does not exist yet.
-    missing: after.filter((problem) => problem.severity === 'error' && problem.transient && isAboutCandidate(problem)),
+    missing: after.filter((problem) => isMissingReference(problem) && isAboutCandidate(problem)),
   }
 }
 
@@ -327,8 +330,13 @@ function normalizeStoredObject(object: KubeObject): readonly KubeObject[] {
   return structure.ok ? [structure.object] : []
 }
 
-function isError({ severity, transient }: Problem): boolean {
+function isPermanentError({ severity, transient }: Problem): boolean {
   return severity === 'error' && !transient
+}
+
+/** The configuration model reports a reference to an object that does not exist yet as a transient error. */
+function isMissingReference({ severity, transient }: Problem): boolean {
+  return severity === 'error' && transient
 }
 
 function formatProblemKey({ object, field, code, message }: Problem): string {

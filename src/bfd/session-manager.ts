@@ -405,12 +405,15 @@ export class BfdSessionManager {
 
   /**
    * Starts the grace period after a peer restarted BFD. A restart does not indicate a path failure if the session
-   * recovers soon. Calls `reportDown` if the session does not recover in time.
+   * recovers soon. Calls `reportDown` if the session does not recover in time, or earlier if the `onPeerRestart`
+   * callback finds that the path has failed.
    */
   #startRestartGrace(name: string, config: BfdSessionConfig, reportDown: () => void): void {
     const expire = () => {
-      // `onPeerRestart` may call this after the grace period has ended or another has replaced it.
-      if (this.#pendingRestarts.get(name)?.expire !== expire) return
+      // `onPeerRestart` may report a failure late, when this grace period has already ended or been replaced.
+      const isCurrentGracePeriod = this.#pendingRestarts.get(name)?.expire === expire
+      if (!isCurrentGracePeriod) return
+
       this.#cancelRestartGrace([name])
       reportDown()
     }

@@ -85,6 +85,8 @@ export class BfdSessionRunner {
    * Sends a BFD Poll (RFC 5880 §6.5), three times to tolerate packet loss, and returns whether the peer answered the
    * previous Poll. The Polls are sent in addition to the periodic packets, because changing the periodic packets would
    * restart the detection time and delay a failover.
+   *
+   * If the session is not Up, sends nothing and returns false.
    */
   poll(): boolean {
     if (this.#session.state !== 'Up') return false

@@ -192,11 +192,13 @@ export class SharedBfdSession {
 
   #buildPeerOptions(): BfdFastPathPeer {
     const { config } = this.#shared
+    // A single-hop session uses its interface. A multihop session has none and uses its VRF device, if any.
     const device = config.link ?? config.device
 
     return {
       to: { address: config.address, port: getBfdPort(config) },
-      remotePort: null, // RFC 5881 §4 requires a source port from 49152 to 65535, but not all peers comply.
+      // Null accepts any source port. RFC 5881 §4 requires one from 49152 to 65535, but not all peers comply.
+      remotePort: null,
       discriminator: this.localId,
       minTtl: getMinReceiveTtl(config),
       source: { address: config.local },

@@ -145,8 +145,9 @@ export function finishPeerGracefulRestart(session: BgpFsmState): BgpFsmStep {
 }
 
 /**
- * Closes the primary connection, the colliding connection and the pending dial, whichever exist, and enters Idle. The
- * caller decides whether and when the session reconnects.
+ * Closes the primary connection, the colliding connection and the pending dial, whichever exist, and enters Idle.
+ * Keeps the routes of a restarting peer as stale. Reports an established session as `down`, and any other as `failed`
+ * unless the close is final. The caller decides whether and when the session reconnects.
  */
 function closeAllConnections(session: BgpFsmState, closeReason: CloseReason): BgpFsmStep {
   const { reason, notification, abort = false, isFinal = false } = closeReason
@@ -177,7 +178,7 @@ function closeAllConnections(session: BgpFsmState, closeReason: CloseReason): Bg
   else if (!isFinal) actions.push({ type: 'failed', reason })
 
   const cleared = { primary: null, negotiated: null, colliding: null, dialling: null } as const
-  // Reset the BFD state, because BFD has reported nothing about the next restart yet.
+  // `bfd` holds what BFD has reported since the peer's restart began. A new restart may begin now, so it is reset.
   const bfd = wasUp ? 'noReport' : session.bfd
   return [{ ...session, ...cleared, state: 'Idle', stale, bfd }, actions]
 }
@@ -240,6 +241,7 @@ export function replaceConnectionAfterPeerRestart(
 
 /**
  * Handles the loss of the primary BGP connection and continues with the colliding connection or pending dial, if any.
+ * With neither, a session in OpenSent goes to Active, and any other session goes to Idle.
  *
  * `hasOtherSession` means that the peer has a session with another process on this node, such as the previous speaker.
  * The other session may end at any moment. This session therefore waits in Active instead of Idle, because Active

@@ -76,9 +76,11 @@ export class BgpListener {
   }
 
   /**
-   * Sets the peers that may connect. Each device has its own socket, with an access list that maps peer addresses to a
-   * password and a minimum TTL. If several peers share an address, the highest minimum TTL and the first password
-   * apply.
+   * Sets the peers that may connect, and opens or closes sockets to match. Skips peers that cannot be dialed or whose
+   * password is unusable.
+   *
+   * Each device has its own socket, with an access list that maps peer addresses to a password and a minimum TTL. If
+   * several peers share an address, the highest minimum TTL and the first password apply.
    */
   setPeers(peers: Iterable<BgpPeerConfig>): void {
     const desired = new Map<string, Map<string, BgpPeerSecurity>>()

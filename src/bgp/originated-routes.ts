@@ -148,7 +148,7 @@ function createPathGroup(key: string, peers: readonly string[], route: BgpRoute)
 
 /**
  * Adjusts the reference count of a path on its prefix. A linear search suffices, because a prefix has one path per
- * distinct advertisement rather than per Service.
+ * distinct advertisement rather than per Service. A `delta` of -1 requires that the path was counted before.
  */
 function adjustRefCount({ entry: { pathGroups }, pathGroup }: ServicePrefixPath, delta: 1 | -1): void {
   const index = pathGroups.findIndex((reference) => reference.pathGroup === pathGroup)

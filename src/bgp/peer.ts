@@ -250,7 +250,7 @@ export class BgpPeerRunner {
     this.#startAfter(Promise.all([this.#previousSessionsClosed, old.waitForClose()]))
   }
 
-  /** Starts or stops dialing according to the peer configuration. An established session is kept. */
+  /** Starts or stops dialing according to the peer configuration. A session that has a connection is kept. */
   #syncDialing(): void {
     if (!this.#isReady || this.#isStopped) return
 

@@ -157,8 +157,8 @@ export class Rib {
   }
 
   /**
-   * Yields the routes that are intended for the peer but cannot be advertised, excluding pending ones. Scans all
-   * prefixes.
+   * Yields the routes that are intended for the peer but cannot be advertised, each with the reason. Without an
+   * established session, that is all of the peer's routes. Scans all prefixes.
    */
   *listSuppressed(peer: string): Generator<SuppressedRoute> {
     const adjRibOut = this.#adjRibsOut.get(peer)
@@ -187,8 +187,11 @@ export class Rib {
   }
 
   /**
-   * Compares the pending prefixes with what the peer has been sent, and returns the differences as a batch. Yields
-   * after each slice of prefixes so that the event loop can run. The batch is empty if the session ends meanwhile.
+   * Updates the peer's Adj-RIB-Out for the pending prefixes, and returns the changes as a batch, with any End-of-RIB
+   * markers that are due. Prefixes that are no longer used are queued for removal.
+   *
+   * Yields after each slice of prefixes so that the event loop can run. The batch is empty if the session ends
+   * meanwhile.
    */
   *#buildBatch(peer: string, adjRibOut: AdjRibOut): Generator<null, UpdateBatch> {
     const batch = new UpdateBatch()

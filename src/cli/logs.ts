@@ -30,7 +30,10 @@ const MAX_ENTRIES_PER_CONTAINER = 10_000
 /** The subject may be an item of a list in the field `details`. */
 const MAX_FIELD_DEPTH = 3
 
-/** Prints the matching log lines and returns the exit status. Throws an OperationalError. */
+/**
+ * Prints the matching log lines, and returns 0 if there are any. Otherwise, returns 1 if every log was searched, or 2
+ * if a log was unreadable or there is no log. Throws an OperationalError.
+ */
 export async function runLogs(context: CommandContext, args: readonly string[], options: LogsOptions): Promise<number> {
   const { io } = context
   const cluster = await context.connect()
@@ -118,7 +121,10 @@ function listContainers(pod: Json<V1Pod>, { previous }: LogsOptions): readonly C
   }))
 }
 
-/** Reads a container's log, which has one JSON record per line, and returns the records that mention `subject`. */
+/**
+ * Reads a container's log, which has one JSON record per line. Returns the first `MAX_ENTRIES_PER_CONTAINER` records
+ * that mention `subject`.
+ */
 async function readMatchingEntries(
   api: KubeApi,
   { namespace, pod, name }: Container,

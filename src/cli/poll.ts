@@ -11,7 +11,10 @@ export type PollOptions = Readonly<{
 }>
 export type PollResult<T> = Readonly<{ outcome: 'done'; value: T } | { outcome: 'timeout' | 'interrupted' }>
 
-/** Calls `check` at least once, and until it returns something other than undefined. Errors of `check` propagate. */
+/**
+ * Calls `check` until it returns something other than undefined, the timeout passes, or `signal` is aborted. `check` is
+ * called at least once, and its errors propagate.
+ */
 export async function pollUntil<T>(
   { clock, timeoutMs, intervalMs, signal }: PollOptions,
   check: () => Promise<T | undefined>,

@@ -32,7 +32,7 @@ export function toTerminalFinding(finding: Finding): TerminalFinding {
   return describeFinding(finding, layOutFinding(finding))
 }
 
-/** Like `toTerminalFinding`, for a caller that adds to the finding's lines. */
+/** Converts a finding to the lines shown in the terminal, with the heading and details that the caller supplies. */
 export function describeFinding(finding: Finding, { heading, affects, details }: FindingLayout): TerminalFinding {
   const { code, fix, acknowledgeCommand } = finding
   const label = describeCode(code).fixRunsOnNode ? 'Run on the node:' : 'Run:'

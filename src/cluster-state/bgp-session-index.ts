@@ -97,7 +97,10 @@ export class BgpSessionIndex implements ObjectStore {
   /** Does nothing, because this store does not compare resource versions: the last event wins. */
   resetVersions(): void {}
 
-  /** Records the session of a BGPSessionState, or removes it if `session` is null. Returns null: there is no event. */
+  /**
+   * Records the session of a BGPSessionState, or removes it if `session` is null. The change is reported through the
+   * hooks. The result is always null, which tells the reflector that there is no watch event to emit.
+   */
   #set(name: string, session: Session | null): null {
     const downBefore = this.#down.get(name)
     const downNow = session?.isDown ? session : undefined

@@ -85,6 +85,10 @@ export class L2BgpStatusObjectIndex implements ObjectStore {
     }
   }
 
+  /**
+   * Reduces a status object to its name, node, BGPPeers and Service. The other fields that a KubeObject requires are
+   * left empty. Returns null if the object has no name.
+   */
   trim(object: L2BgpStatusObject | null): TrimmedStatus | null {
     if (!object?.metadata?.name) return null
 
@@ -92,13 +96,14 @@ export class L2BgpStatusObjectIndex implements ObjectStore {
     const metadata = { name, namespace: '', labels: NONE, annotations: NONE }
     const node = this.#strings.intern(object.metadata.labels?.['metallb.io/node'] ?? '')
     const peers = this.protocol === 'bgp' ? this.#strings.intern(parsePeerNames(object)) : ''
-    const service = reportsAnnouncement(this.protocol, object) ? this.#strings.intern(parseServiceKey(object)) : ''
+    const isAnnouncing = reportsAnnouncement(this.protocol, object)
+    const service = isAnnouncing ? this.#strings.intern(parseServiceKey(object)) : NO_SERVICE
     return { apiVersion: '', kind: '', metadata, node, peers, service }
   }
 
   /**
    * Replaces all objects after a relist. It counts the new objects before it removes the old ones, so that a Service
-   * that stays announced never drops to a count of zero.
+   * that stays announced never drops to a count of zero. Each yielded null lets the caller pause for the event loop.
    */
   *replace(objects: readonly TrimmedStatus[]): Generator<null> {
     this.#previousGroups = this.#groups
@@ -131,7 +136,10 @@ export class L2BgpStatusObjectIndex implements ObjectStore {
   /** Does nothing, because this store does not compare resource versions: the last event wins. */
   resetVersions(): void {}
 
-  /** Records that a status object announces `service`, in place of what it announced before. Emits no event. */
+  /**
+   * Records that a status object now announces `service`, or removes the object if `service` is NO_SERVICE. The result
+   * is always null, which tells the reflector that there is no watch event to emit.
+   */
   #set({ metadata: { name }, node, peers }: TrimmedStatus, service: string): null {
     const nodeGroups = this.#groups.get(node) ?? new Map<string, StatusObjectsWithSamePeers>()
     const oldGroup = findGroup(name, nodeGroups)

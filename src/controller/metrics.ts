@@ -137,7 +137,7 @@ export function registerAllocatorMetrics(
     .setCollector(function* () {
       const failures = allocations.getFailureCounts()
       const pools = getPoolCounters()
-      if (pools.length === 0) return
+      if (pools.length === 0) return // A follower has no pool counters, and must not export the series for '' either.
 
       // The empty name stands for the Services that request no pool or an unknown one.
       for (const pool of ['', ...pools.map(({ name }) => name)]) {

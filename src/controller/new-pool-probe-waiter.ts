@@ -65,13 +65,15 @@ export class NewPoolProbeWaiter {
 
   /** Starts a wait for each pool that is new, has new ranges, or has just got its first L2Advertisement. */
   #configure(model: ConfigModel | null): void {
-    const isFirst = this.#model === undefined
+    const isFirstCall = this.#model === undefined
     const previousCandidates = this.#candidates
 
     const candidates = model ? listCandidates(model) : []
     this.#model = model
     this.#candidates = new Map(candidates.map((candidate) => [candidate.pool.name, candidate]))
-    if (isFirst) return
+
+    // The pools of the first call are not new, so a restart or a leader change does not delay allocation.
+    if (isFirstCall) return
 
     for (const [name, { id, isAdvertised }] of this.#candidates) {
       const previous = previousCandidates.get(name)

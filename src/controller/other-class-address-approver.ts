@@ -178,7 +178,7 @@ export class OtherClassAddressApprover {
 
   /**
    * Returns the valid approvals, truncated to the per-namespace and total limits. Already published approvals take
-   * precedence, so that a full list never withdraws an address.
+   * precedence, so that a full list never withdraws an address. Logs a warning each time the truncation begins.
    */
   #selectApprovals(stored: ReadonlySet<string>): ReadonlySet<string> {
     const valid = this.#listValidApprovals(stored)

@@ -279,7 +279,8 @@ export class ReservationReconciler {
       if (outcome.type === 'written') this.#requeue(this.#unstored)
 
       // Storing a record creates its object if necessary, so it can only be "gone" if the CRD is missing.
-      const isStoringRecord = isAddressRetentionRecord(object) && 'state' in status
+      const isDeletion = !('state' in status) // A record is deleted by writing an empty status.
+      const isStoringRecord = isAddressRetentionRecord(object) && !isDeletion
       if (outcome.type === 'gone' && isStoringRecord) this.#onCrdMissing(parseRetentionRecordName(name))
     })
   }

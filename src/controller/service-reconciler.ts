@@ -139,10 +139,10 @@ export class ServiceReconciler {
     this.#allocator.reservations.onServiceStored(key)
     if (type === 'gone') this.#onServiceRemoved(key, object)
 
-    // A Service of another class is missing from the cache after its change only if it was deleted.
     const otherClassEntry = this.#options.services.foreign.get(key)
+    const wasOtherClassServiceDeleted = type === 'foreign' && !otherClassEntry
     if (otherClassEntry) this.#allocator.onForeignService(otherClassEntry.service)
-    else if (type === 'foreign') this.#allocator.onServiceDeleted(key)
+    if (wasOtherClassServiceDeleted) this.#allocator.onServiceDeleted(key)
   }
 
   /** Handles a change of an AddressReservation. */

@@ -143,7 +143,7 @@ export class AccessMonitor {
       // Normally, the pause after a check is long enough to keep its requests within the request budget. That longer
       // pause is skipped before a check that confirms a new problem. The pause after the confirming check then covers
       // the requests of both checks, so it is never skipped.
-      const hasUnconfirmedProblem = this.#suspected.size !== this.#problems.length
+      const hasUnconfirmedProblem = this.#hasUnconfirmedProblem()
       const wasConfirming: boolean = isNextCheckConfirming
       isNextCheckConfirming = hasUnconfirmedProblem && !wasConfirming
       const budgetMs = isNextCheckConfirming ? 0 : this.#chargeRequestsToBudget(hooks)
@@ -168,7 +168,15 @@ export class AccessMonitor {
     return (clusterRequests * 1000) / MAX_CLUSTER_REQUESTS_PER_SECOND
   }
 
-  /** Returns the time between two checks, which grows while the daemon cannot start (see MAX_STARTUP_SLOWDOWN). */
+  /** Returns whether the last check found a new problem. `#suspected` holds both the new and the confirmed ones. */
+  #hasUnconfirmedProblem(): boolean {
+    return this.#suspected.size !== this.#problems.length
+  }
+
+  /**
+   * Returns the time between two checks. A daemon that cannot start does not know how many daemons share the request
+   * budget, so its period grows with each minute since `startMs`.
+   */
   #computePeriodMs(hooks: AccessMonitorHooks, startMs: number): number {
     const { clock, intervalMs } = this.#options
     const periodMs = Math.min(MAX_CHECK_GAP_MS, intervalMs)
@@ -213,7 +221,8 @@ export class AccessMonitor {
   }
 
   /**
-   * Returns the missing permissions, or an empty list if no review is due.
+   * Reviews the permissions and returns the missing ones. If the last check found no problem and no review is due,
+   * returns an empty list without a request.
    *
    * Returns null if the API server does not respond. The result of the last check then stays in effect. A new problem
    * could not be reported without the API server anyway.

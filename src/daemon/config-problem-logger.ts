@@ -39,9 +39,12 @@ export class ConfigProblemLogger {
       if (!this.#previous.has(key)) this.#logProblem(this.#locate(problem))
     }
 
-    const stillFailing = new Set(problems.map(buildLocationKey))
+    const failingLocations = new Set(problems.map(buildLocationKey))
     for (const [key, problem] of this.#previous) {
-      if (current.has(key) || stillFailing.has(buildLocationKey(problem))) continue
+      const persists = current.has(key) || failingLocations.has(buildLocationKey(problem))
+      if (persists) continue
+
+      // A stale-configuration warning is logged at debug level both when it appears and when it is resolved.
       const logAtLevel = problem.code === STALE_CONFIG_CODE ? this.#log.debug : this.#log.info
       logAtLevel?.(`problem solved: ${problem.message}`, buildLogFields(problem))
     }

@@ -76,7 +76,7 @@ export class CrdPresenceChecker {
    * The CRDs and the namespace that this daemon has not had permission to read so far. A denial for one of them does
    * not indicate an uninstallation.
    */
-  #forbidden: Promise<Set<Dependency>> | null = null
+  #neverPermitted: Promise<Set<Dependency>> | null = null
 
   constructor(options: CrdPresenceOptions) {
     const { namespace } = options
@@ -90,7 +90,7 @@ export class CrdPresenceChecker {
 
   /** Starts determining which CRDs and namespace this daemon has permission to read. */
   start(): void {
-    this.#forbidden ??= this.#findForbidden()
+    this.#neverPermitted ??= this.#findNeverPermitted()
   }
 
   /**
@@ -98,8 +98,8 @@ export class CrdPresenceChecker {
    * that snapshot. Retries while the API server is unavailable.
    */
   async check(kinds: Iterable<string>): Promise<CascadingDeletionCauseLookup> {
-    this.#forbidden ??= this.#findForbidden()
-    const forbidden = await this.#forbidden
+    this.#neverPermitted ??= this.#findNeverPermitted()
+    const neverPermitted = await this.#neverPermitted
 
     const crds = [...new Set(kinds)].flatMap((kind) => CRDS_BY_KIND.get(kind) ?? [])
     const dependencies = [...crds, this.#namespaceDependency]
@@ -112,8 +112,8 @@ export class CrdPresenceChecker {
     // One RBAC rule covers all CRDs, so the permission is tracked only for the CRD of the pools.
     for (const [dependency, { isDenied }] of states) {
       const representative = dependency === this.#namespaceDependency ? dependency : POOLS_CRD
-      if (!isDenied) forbidden.delete(representative)
-      else if (forbidden.has(representative)) states.delete(dependency)
+      if (!isDenied) neverPermitted.delete(representative)
+      else if (neverPermitted.has(representative)) states.delete(dependency)
     }
 
     return (kind, createdAt) => {
@@ -125,7 +125,7 @@ export class CrdPresenceChecker {
     }
   }
 
-  async #findForbidden(): Promise<Set<Dependency>> {
+  async #findNeverPermitted(): Promise<Set<Dependency>> {
     const dependencies = [POOLS_CRD, this.#namespaceDependency] // One RBAC rule covers all CRDs.
     const results = await Promise.all(dependencies.map((dependency) => this.#isForbidden(dependency)))
     return new Set(dependencies.filter((_, index) => results[index]))
@@ -141,6 +141,7 @@ export class CrdPresenceChecker {
     return true
   }
 
+  /** Reads the state of a CRD or namespace, whose `reason` is null if it is intact. Retries until the signal aborts. */
   async #read({ description, resource, name }: Dependency): Promise<DependencyState> {
     const { api, clock, signal } = this.#options
     for (let failures = 1; !signal.aborted; failures++) {

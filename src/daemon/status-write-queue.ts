@@ -169,8 +169,9 @@ export class StatusWriteQueue {
   }
 
   /**
-   * Writes the pending status of one object, if it has one, and then hands its Events to the Event queue. If the status
-   * was replaced during the write, the status queue calls this again after it has served the other namespaces.
+   * Writes the pending status of one object, if it has one, and then hands its Events to the Event queue. The Events
+   * are dropped if the namespace's backlog is full. If the status was replaced during the write, the status queue calls
+   * this again after it has served the other namespaces.
    */
   async #writeStatus(key: string): Promise<void> {
     const pending = this.#pending.get(key)

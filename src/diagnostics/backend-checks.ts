@@ -78,16 +78,18 @@ export function parsePodSummary(pod: Json<V1Pod>): PodSummary {
   const scheduled = findPodCondition(pod, 'PodScheduled')
   const isReady = isPodReady(pod) && !pod.metadata?.deletionTimestamp
   const readySinceMs = Date.parse(findPodCondition(pod, 'Ready')?.lastTransitionTime ?? '')
+  const isReadySinceKnown = isReady && readySinceMs > 0
 
   return {
     name: pod.metadata?.name ?? '',
     address: pod.status?.podIP ?? '',
     isReady,
-    ...(isReady && readySinceMs > 0 && { readySinceMs }),
+    ...(isReadySinceKnown && { readySinceMs }),
     waitingReason: findWaitingReason(pod),
     schedulingError: scheduled?.status === 'False' ? (scheduled.message ?? '').slice(0, MAX_REASON_LENGTH) : '',
     nodeSelector: Object.fromEntries(Object.entries(pod.spec?.nodeSelector ?? {}).slice(0, MAX_NODE_SELECTOR_LABELS)),
     ports: listContainerPorts(pod, 'TCP').slice(0, MAX_PORTS),
+    // Too many UDP ports are omitted altogether, because a truncated list would make a declared port look undeclared.
     ...(udpPorts.length <= MAX_PORTS && { udpPorts }),
   }
 }
@@ -248,8 +250,8 @@ function isIdlePort(port: TargetPortProbe, { ports, udpPorts = [] }: ServiceBack
   const mightBeServed = port.result !== 'refused' && port.result !== 'undeclared'
   if (mightBeServed) return false
 
-  // Another port whose probe has timed out may or may not work. That other port counts as open only if `port` would
-  // otherwise be reported as a problem.
+  // A timeout on another port is inconclusive, so the milder report is chosen. An idle port gets a warning. That is
+  // milder than the error for a problem, but more severe than a note.
   const countsTimeoutAsOpen = isProblem(buildPortFact(port))
   const mayTcpWork = ports.some(({ result }) => result === 'open' || (result === 'timeout' && countsTimeoutAsOpen))
   const mayUdpWork = udpPorts.some(({ isUndeclared }) => !isUndeclared)

@@ -69,7 +69,7 @@ const MAX_TEMPLATES = 3
 const MAX_ANNOTATED_HOLDERS = 3
 const MAX_TYPO_CANDIDATES = 10
 /** A pool is extended only inside these private, shared and documentation networks. Other addresses have an owner. */
-const UNOWNED_NETWORKS = [
+const NON_PUBLIC_NETWORKS = [
   '10.0.0.0/8',
   '172.16.0.0/12',
   '192.168.0.0/16',
@@ -239,7 +239,10 @@ function* generateNodeFixes({ objects, model, endpoints }: FixCandidateInput): G
   }
 }
 
-/** Yields advertisements for the pools that have none, with the restrictions of an existing advertisement. */
+/**
+ * Yields advertisements for the Service's pool if that pool has none. Each one copies the restrictions of an existing
+ * advertisement. If no advertisement exists, an unrestricted one is yielded.
+ */
 function* generateAdvertisementFixes(input: FixCandidateInput): Generator<FixCandidate> {
   const { service, model } = input
   const currentPool = model.poolIndex.findAll(service.ingress.flatMap(({ ip }) => parseIp(ip) ?? []))
@@ -321,13 +324,13 @@ function findRangeAfterPool({ blocks }: Pool, table: AllocationTable): string | 
 
   const differsOnlyInLastByte = (ip: Ip) => ip.bits >> 8n === poolEnd >> 8n
   const isUnused = (ip: Ip) => !table.findPool(ip) && !table.getExcluded(ip)
-  if (!ips.every((ip) => differsOnlyInLastByte(ip) && isUnowned(ip) && isUnused(ip))) return null
+  if (!ips.every((ip) => differsOnlyInLastByte(ip) && isNonPublic(ip) && isUnused(ip))) return null
 
   const first = formatIp({ family, bits: poolEnd + 1n })
   const last = formatIp({ family, bits: poolEnd + BigInt(POOL_EXTENSION_SIZE) })
   return `${first}-${last}`
 }
 
-function isUnowned(ip: Ip): boolean {
-  return UNOWNED_NETWORKS.some((network) => isIpInCidrPrefix(network, ip))
+function isNonPublic(ip: Ip): boolean {
+  return NON_PUBLIC_NETWORKS.some((network) => isIpInCidrPrefix(network, ip))
 }

@@ -90,7 +90,7 @@ export class CauseLinker {
     this.#causes.set(cacheKey, causedBy)
 
     // Only a speaker's `status.notAnnounced` entry has a message that fits several Services. Without an entry, the
-    // findings are merged by pool.
+    // findings are merged by pool, unless the problem lies with the Service's own Pods.
     if (!entry) return hasPodDiagnosis ? { causedBy } : { causedBy, mergeKey: row.pool ?? '' }
 
     const message = fillPlaceholders(entry, { key: 'the Service', ip: 'its address' })

@@ -126,7 +126,10 @@ function removeDuplicates<T>(items: readonly T[]): readonly T[] {
   return [...new Set(items)]
 }
 
-/** Returns the common message of the findings, or else the most frequent one with the objects that report it. */
+/**
+ * Returns the message for a group of findings. If their messages differ, the first finding's `sharedMessage` is used.
+ * If it has none, the most frequent messages are listed with their nodes, and the remaining findings are counted.
+ */
 function describeMembers(members: Group['members']): string {
   const [{ code, message, sharedMessage }] = members
   const variants = [...Map.groupBy(members, (member) => member.message)]

@@ -109,7 +109,7 @@ function addAcknowledgeCommand(
   if (finding.severity !== 'warning' || !needsAttention(finding)) return finding
   // A misspelt acknowledgement should be corrected, which takes no more work than acknowledging it.
   if (finding.code === 'unknownAcknowledgement') return finding
-  // The command would annotate a pool, which has nothing to do with the state of other clusters.
+  // A warning about a GlobalService concerns other clusters, but the command would annotate an unrelated local pool.
   if (getAffectedObjectNames(finding, 'GlobalService').length > 0) return finding
 
   const byCode = Map.groupBy([...members, ...symptoms].filter(needsAttention), ({ code }) => code)

@@ -119,7 +119,10 @@ class ValueHeader {
     return 'read'
   }
 
-  /** Decodes the value as a scalar. A raw value shares memory with `bytes`. */
+  /**
+   * Decodes the value as a scalar. Returns undefined for an array, map, float or extension. A raw value shares memory
+   * with `bytes`.
+   */
   decodeScalar(bytes: Uint8Array): MsgpackScalar {
     const { tag, bodyAt, bodyBytes } = this
     if (tag < FIXMAP) return tag

@@ -10,21 +10,21 @@ type TimerName = 'probe' | 'gossip' | 'pushPull' | 'suspicion' | 'relays' | 'dir
 
 export class GossipTimers {
   readonly #clock: Clock
-  readonly #lateMs: number
+  readonly #pauseThresholdMs: number
   readonly #onPause: (pausedMs: number, nowMs: number) => void
   /** When a timer last fired, in monotonic milliseconds. */
-  #lastMs: number
+  #lastFiringMs: number
   readonly #armed = new Map<TimerName, Timer>()
   #isClosed = false
 
   /**
-   * Creates the timer set. A timer that fires more than `lateMs` late indicates a pause, and `onPause` is called with
-   * an upper bound of its duration.
+   * Creates the timer set. A timer that fires more than `pauseThresholdMs` late indicates a pause, and `onPause` is
+   * called with an upper bound of its duration.
    */
-  constructor(clock: Clock, lateMs: number, onPause: (pausedMs: number, nowMs: number) => void) {
+  constructor(clock: Clock, pauseThresholdMs: number, onPause: (pausedMs: number, nowMs: number) => void) {
     this.#clock = clock
-    this.#lateMs = lateMs
-    this.#lastMs = clock.monotonicMs()
+    this.#pauseThresholdMs = pauseThresholdMs
+    this.#lastFiringMs = clock.monotonicMs()
     this.#onPause = onPause
   }
 
@@ -43,14 +43,14 @@ export class GossipTimers {
     const timer = this.#clock.after(dueMs - armedMs, () => {
       this.#armed.delete(name)
       const nowMs = this.#clock.monotonicMs()
-      const previousFiringMs = this.#lastMs
-      this.#lastMs = nowMs
+      const previousFiringMs = this.#lastFiringMs
+      this.#lastFiringMs = nowMs
 
       // Several timers are late after one pause, but only the first should report the pause. So if any timer has fired
       // since this one was due, lateness is measured from that firing. The previous firing is also the last time at
       // which the process is known to have run.
       const lateByMs = nowMs - Math.max(dueMs, previousFiringMs)
-      if (lateByMs > this.#lateMs) this.#onPause(nowMs - previousFiringMs, nowMs)
+      if (lateByMs > this.#pauseThresholdMs) this.#onPause(nowMs - previousFiringMs, nowMs)
       fire(nowMs)
     })
     this.#armed.set(name, timer)

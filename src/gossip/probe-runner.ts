@@ -224,7 +224,7 @@ export class SwimProbeRunner {
     const ping = this.#buildPing(member.name, check.sequence)
     const isAckedOverTcp = !disableTcpPings && (await transport.ping(toSocketAddress(member), ping, probeTimeoutMs))
 
-    // The check may have ended during the TCP ping.
+    // `ack` is called only to end the check. A UDP ack may already have ended it during the TCP ping.
     const wasRunning = this.#directPathChecks.ack(check.sequence) !== undefined
     if (!wasRunning || isDeadOrLeft(member)) return
 

@@ -60,11 +60,12 @@ export function createHttpProbe({
 }
 
 /**
- * Probes a server with one request on a new connection. The probe succeeds only if the headers of a response with
- * status 200 arrive in time. The body is ignored, but is read up to a limit so that the server can finish.
+ * Probes a server with one request on a new connection. An HTTP probe succeeds only if the headers of a response with
+ * status 200 arrive in time. The body is ignored, but is read up to a limit so that the server can finish. A TCP probe
+ * (`path` is null) sends no request, and succeeds as soon as the server accepts the connection.
  *
- * The probe fails if there is no connection, no response, a non-HTTP response, or another status. Redirects are not
- * followed. kube-proxy sends status 503 if the node has no local endpoints.
+ * An HTTP probe fails if there is no connection, no response, a non-HTTP response, or another status. Redirects are
+ * not followed. kube-proxy sends status 503 if the node has no local endpoints.
  *
  * When the connection has closed, `onEnd` receives the outcome. A probe never keeps the process alive.
  */

@@ -323,8 +323,9 @@ export class AddressRetentionTracker {
    */
   #enforceLimits(namespace: string): void {
     const namespaceKeys = this.#retainedByNamespace.get(namespace) ?? new Set()
-    const { perNamespace } = this.#retained.size > HIGH_WATERMARK.total ? HIGH_WATERMARK : MAX_RETAINED_DELETED_SERVICES
-    const isOverLimit = namespaceKeys.size > perNamespace || this.#retained.size > MAX_RETAINED_DELETED_SERVICES.total
+    const isNearlyFull = this.#retained.size > HIGH_WATERMARK.total
+    const namespaceLimit = isNearlyFull ? HIGH_WATERMARK.perNamespace : MAX_RETAINED_DELETED_SERVICES.perNamespace
+    const isOverLimit = namespaceKeys.size > namespaceLimit || this.#retained.size > MAX_RETAINED_DELETED_SERVICES.total
     if (!isOverLimit) return
 
     const [oldest] = namespaceKeys

@@ -49,9 +49,9 @@ export function createAllocateFailure(
 }
 
 /**
- * Checks that the configuration allows the Service to use exactly these addresses: all must be in one pool whose
- * serviceAllocation matches the Service. The pool's autoAssign is ignored. Returns the candidate allocation or the
- * error.
+ * Checks that the configuration allows the Service to use exactly these addresses. None may be denied as the VIP of the
+ * API server. All must be in one pool, and must satisfy its avoidBuggyIPs and serviceAllocation. The pool's autoAssign
+ * is ignored. Returns the candidate allocation or the error.
  */
 export function validateAgainstPools(
   table: AllocationTable,

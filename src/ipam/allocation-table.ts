@@ -69,8 +69,9 @@ export class AllocationTable {
   }
 
   /**
-   * Replaces the pools. Drops allocations whose addresses are no longer in a single pool, and moves allocations of a
-   * renamed pool to the new name. Whether a Service may stay in its pool is decided when it is next converged.
+   * Replaces the pools, and moves the allocations of a renamed pool to the new name. Drops an allocation if its
+   * addresses are no longer in a single pool, or if the pool's avoidBuggyIPs now excludes one of them. Whether a
+   * Service may stay in its pool is decided when it is next converged.
    */
   setPools(pools: readonly Pool[]): void {
     this.#pools = pools.toSorted((a, b) => (a.name < b.name ? -1 : 1))
@@ -341,12 +342,14 @@ export class AllocationTable {
   getCounters(): PoolCounters[] {
     return this.#pools.map(({ name }) => {
       const { ipv4, ipv6 } = this.#getUsages(name)
+      // Withheld addresses are not subtracted from a capacity that is too large to count.
+      const withheldIPv6 = ipv6.capacity === UNBOUNDED_CAPACITY ? 0n : ipv6.withheld
       return {
         name,
         assignedIPv4: ipv4.assigned,
         availableIPv4: ipv4.capacity - ipv4.assigned - ipv4.withheld,
         assignedIPv6: ipv6.assigned,
-        availableIPv6: ipv6.capacity - ipv6.assigned - (ipv6.capacity === UNBOUNDED_CAPACITY ? 0n : ipv6.withheld),
+        availableIPv6: ipv6.capacity - ipv6.assigned - withheldIPv6,
       }
     })
   }

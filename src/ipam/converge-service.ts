@@ -269,8 +269,8 @@ function listSecondAddressPools(
 }
 
 /**
- * Returns warning events about annotations: one for all unknown keys, which may be the cause of an allocation error,
- * and one per deprecated key if this result changes the Service.
+ * Returns warning events about annotations. Each deprecated key gets a warning if this result changes the Service.
+ * Unknown keys share one warning if the result changes the Service or has an error, which such a key may have caused.
  */
 function buildAnnotationWarnings(
   service: Service,

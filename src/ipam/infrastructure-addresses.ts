@@ -300,8 +300,8 @@ export function isServiceThePeerOrNameServer(excluded: ExcludedAddress, { ports 
  * it from a dedicated pool.
  */
 export function isIntendedUse(excluded: ExcludedAddress, service: Service): boolean {
-  const belongsToOnlyAnnouncer = excluded.isShareable
-  if (!belongsToOnlyAnnouncer) return isServiceThePeerOrNameServer(excluded, service)
+  // `isShareable` marks the second case: the address of a node that no other node may announce.
+  if (!excluded.isShareable) return isServiceThePeerOrNameServer(excluded, service)
   if (excluded.isDedicated) return true
 
   // Check whether the Service requests the address, in an annotation of Cilium or kube-vip or else in MetalLB's way.

@@ -53,6 +53,8 @@ export function getSharingParams(service: Service): SharingParams {
   const cilium = findCiliumSharing(service)
   const sharingKey = cilium?.value ?? getAnnotation(service, 'allow-shared-ip') ?? ''
   const backendKey = service.externalTrafficPolicy === 'Local' ? formatSelector(service.podSelector) : ''
+
+  // The check above covers the ports and the selector only if there is a sharing key. Implicit sharing needs no key.
   const isImplicit = sharesImplicitly(service) && !findTruncatedField(service, 'spec.ports', 'spec.selector')
 
   return {

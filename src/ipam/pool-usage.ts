@@ -113,7 +113,11 @@ export class PoolAddressUsageTracker {
     return position === undefined ? null : { family: this.family, bits: this.#free.toAddress(position) }
   }
 
-  /** Returns the position of the first allocated address that the Service can share by its key, or null. */
+  /**
+   * Returns the position of an allocated address that the Service can share by its key, or null if it finds none. Each
+   * index is searched in pool order. The search moves on to the next index after `MAX_SHARED_CANDIDATES` conflicts, or
+   * at the first address that no Service may join.
+   */
   #findShared(sharing: SharingParams): bigint | null {
     if (sharing.key === '') return null
 

@@ -61,7 +61,10 @@ export class ReservationIndex {
     return all.toSorted((a, b) => a.createdMs - b.createdMs || compareStrings(a.name, b.name))
   }
 
-  /** Returns whether the address is reserved or retained, or undefined if it is neither. */
+  /**
+   * Returns why the address is not offered: it is reserved, or else retained. Returns undefined if it is neither. If it
+   * is retained for several Services, the state has the latest start time and all of their namespaces.
+   */
   getAddressState(address: string): ReservedAddressState | undefined {
     if (this.findReservations(address).length > 0) {
       return { kind: 'reservation', description: 'reserved by an AddressReservation' }
@@ -72,8 +75,12 @@ export class ReservationIndex {
     if (!newest) return undefined
 
     const namespaces = new Set(records.map(({ service }) => getNamespaceOfServiceKey(service)))
-    const namespace = [...namespaces].toSorted().join()
-    return { kind: 'retained', description: 'retained for another Service', sinceMs: newest.sinceMs, namespace }
+    return {
+      kind: 'retained',
+      description: 'retained for another Service',
+      sinceMs: newest.sinceMs,
+      namespace: [...namespaces].toSorted().join(','),
+    }
   }
 
   /** Reports all reserved and retained addresses as changed. Call it after the pools have changed. */

@@ -56,7 +56,7 @@ export class ReservationStore {
 
   /**
    * Applies a watch event. Returns what changed, or null if the event is not about an AddressReservation in this
-   * namespace.
+   * namespace. The validation problems of an AddressReservation are recorded even if it is in another namespace.
    */
   onEvent({ type, object }: ObjectWatchEvent): ReservationChange | null {
     if (object.kind !== RESERVATION_KIND) return null
@@ -103,6 +103,7 @@ export class ReservationStore {
     }
   }
 
+  /** Stores or deletes the retention record of a Service. An invalid record is stored as null. */
   #onRetentionRecord({ type, object }: ObjectWatchEvent): ReservationChange {
     const service = parseRetentionRecordName(object.metadata.name)
     if (type === 'deleted') {

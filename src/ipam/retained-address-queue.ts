@@ -60,7 +60,8 @@ export class RetainedAddressQueue {
 
   /** Applies `change`, which adds or removes a rank, to the ranks of a namespace, and updates the derived indexes. */
   #update(namespace: string, change: (ranks: SortedMap<null>) => SortedMap<null>): void {
-    // An address that several namespaces retain is also listed under each of them.
+    // If several namespaces retain the address, `namespace` is a comma-separated list. The address is then also listed
+    // under each member of that list.
     if (namespace.includes(',')) {
       for (const member of namespace.split(',')) {
         const ranks = change(this.#sharedRanks.get(member) ?? null)

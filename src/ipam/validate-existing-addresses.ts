@@ -150,7 +150,10 @@ function checkOutdated(
 
   const held = kept.ips.map(formatIp).filter((address) => hasAddressFromThisController(table, service, address))
   if (!hasServiceLeftReservedAddresses(reservation, service.key, held)) return null
-  if (!isAutomaticRequest(parseAllocationRequest(service).requested)) return null
+
+  // Parsing without the table leaves the reservation out, and gives only what the Service itself requests.
+  const ownRequest = parseAllocationRequest(service).requested
+  if (!isAutomaticRequest(ownRequest)) return null
 
   const reserved = reservation.addresses.join()
   return createAllocateFailure({
@@ -237,8 +240,8 @@ function filterByRequest(
   { reservation }: AllocationRequest,
   { kept, requested }: KeptAndRequested,
 ): readonly Ip[] {
-  const requestsAnyAddress = requested.length === 0
-  if (requestsAnyAddress) return kept.ips
+  const hasNoAddressRequest = requested.length === 0
+  if (hasNoAddressRequest) return kept.ips
 
   const isRequested = (held: Ip) => requested.some((ip) => isSameIp(ip, held))
   const isOutsideReservedFamily = ({ family }: Ip) =>

@@ -137,7 +137,10 @@ export class KubeTransport implements KubeApi {
     throw parseError(request, { status, headers, body: errorBody ?? '' })
   }
 
-  /** Sends one HTTP request, and resolves when the response headers have arrived, whatever the status is. */
+  /**
+   * Sends an HTTP request, and resolves when the response headers have arrived, whatever the status is. A read is sent
+   * again if its reused connection was reset.
+   */
   #send(request: KubeRequest, credentials: RequestCredentials, deadline: RequestDeadline): Promise<IncomingMessage> {
     if (this.#closed) throw createAbortError(request, 'the client is closed')
     const { server, userAgent, connectTimeoutMs } = this.#options
@@ -160,7 +163,7 @@ export class KubeTransport implements KubeApi {
     const sendRequest = server.protocol === 'https:' ? httpsRequest : httpRequest
     const outgoing = sendRequest(server, { ...credentials, method, path, headers })
 
-    // `close` destroys the agent and the requests that are in flight.
+    // The agent and the request are recorded so that closing the transport can destroy them.
     this.#agent = credentials.agent
     this.#inFlight.add(outgoing)
 
@@ -189,7 +192,8 @@ export class KubeTransport implements KubeApi {
 
   /**
    * Returns the error to throw for a failed request. A timeout, a cancellation and `close` all destroy the connection,
-   * so they are reported instead of the socket error that they cause.
+   * so they are reported instead of the socket error that they cause. A certificate error also reloads the credentials,
+   * because the CA may have been rotated.
    */
   #translateError(request: KubeRequest, deadline: RequestDeadline, thrown: unknown): unknown {
     if (deadline.error) return deadline.error

@@ -39,6 +39,7 @@ const AT = {
   source: 6,
   etherType: 12,
   addressTypes: 14,
+  addressLengths: 18,
   operation: 20,
   senderMac: 22,
   senderIp: 28,
@@ -46,8 +47,10 @@ const AT = {
   targetIp: 38,
 } as const
 const ETHER_TYPE = 0x0806
-/** Hardware type Ethernet, protocol type IPv4, lengths 6 and 4. */
-const ADDRESS_TYPES = 0x0001_0800_0604n
+/** Hardware type Ethernet and protocol type IPv4. */
+const ADDRESS_TYPES = 0x0001_0800
+/** A MAC address has 6 bytes, and an IPv4 address has 4. */
+const ADDRESS_LENGTHS = 0x06_04
 const OPERATIONS = { request: 1, reply: 2 } as const
 
 /** Decodes an ARP frame, including its Ethernet header. Trailing bytes are ignored as padding. */
@@ -56,8 +59,8 @@ export function decodeArpFrame(bytes: Uint8Array): ArpFrame | MalformedArp {
 
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
   if (view.getUint16(AT.etherType) !== ETHER_TYPE) return { malformed: 'etherType' }
-  // The address types take six bytes, so the last two of the eight bytes are shifted out.
-  if (view.getBigUint64(AT.addressTypes) >> 16n !== ADDRESS_TYPES) return { malformed: 'addressTypes' }
+  if (view.getUint32(AT.addressTypes) !== ADDRESS_TYPES) return { malformed: 'addressTypes' }
+  if (view.getUint16(AT.addressLengths) !== ADDRESS_LENGTHS) return { malformed: 'addressTypes' }
 
   const code = view.getUint16(AT.operation)
   if (code !== OPERATIONS.request && code !== OPERATIONS.reply) return { malformed: 'operation' }
@@ -80,9 +83,9 @@ export function encodeArpFrame(frame: ArpFrame): Uint8Array {
   const view = new DataView(bytes.buffer)
   const putMac = (at: number, mac: string) => bytes.set(parseMac(mac) ?? [], at)
 
-  // This writes eight bytes. The last two overlap the operation field, which must therefore be written afterwards.
-  view.setBigUint64(AT.addressTypes, ADDRESS_TYPES << 16n)
   view.setUint16(AT.etherType, ETHER_TYPE)
+  view.setUint32(AT.addressTypes, ADDRESS_TYPES)
+  view.setUint16(AT.addressLengths, ADDRESS_LENGTHS)
   view.setUint16(AT.operation, OPERATIONS[frame.operation])
 
   putMac(AT.destination, frame.destination)

@@ -64,7 +64,11 @@ export class AddressConflictDetector {
     this.#owned.delete(ip)
   }
 
-  /** Records a frame in which another host uses an address. Returns `report` at most once a minute per address. */
+  /**
+   * Records a frame in which another host uses an address. The frame is ignored if the address is not tracked or the
+   * sender is a cluster member. A conflict is reported once its frames span more than MIN_CONFLICT_DURATION_MS, and
+   * then at most once a minute per address.
+   */
   observe(conflict: L2AddressConflict, nowMs: number): ConflictDetectionResult {
     const record = this.#owned.get(conflict.ip)
     if (!record || this.#isMember(conflict.mac)) return 'ignored'

@@ -131,7 +131,7 @@ function validateFrame(view: DataView, icmpLength: number): MalformedNdp['malfor
 
 /**
  * Returns the MAC address in the first option of the given type, null if there is no such option, or undefined if the
- * options are malformed.
+ * options are malformed. Each option consists of a type byte, a length byte that counts units of 8 bytes, and a value.
  */
 function readOption(bytes: Uint8Array, optionType: number): string | null | undefined {
   let found: string | null = null

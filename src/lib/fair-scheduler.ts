@@ -85,7 +85,7 @@ export class FairScheduler {
     const getUsedMs = ({ source }: QueuedTask) => this.#usedMs.get(source) ?? 0
     const [nextTask] = [...this.#queue].toSorted((a, b) => getUsedMs(a) - getUsedMs(b))
 
-    // The accounting starts over when the queue is empty, or when it has grown too large.
+    // The accounting starts over when the queue is empty, or when too many sources are tracked.
     if (!nextTask || this.#usedMs.size > MAX_TRACKED_SOURCES) this.#usedMs.clear()
     if (!nextTask) return
 

@@ -34,9 +34,7 @@ export function findEmbeddedAnnotations(object: unknown): readonly EmbeddedAnnot
 
   const visit = (value: unknown, path: FieldPath): void => {
     for (const [key, child] of listChildren(value)) {
-      // A request is either this field (`type: LoadBalancer`) or a line within its value, if that is a YAML text.
-      const requestsAddress = typeof child === 'string' && REQUEST_PATTERN.test(`${key}: ${child}\n${child}`)
-      if (requestsAddress) found.push({ ref, path: [...path, key], annotations: {} })
+      if (requestsAddress(key, child)) found.push({ ref, path: [...path, key], annotations: {} })
 
       if (typeof child !== 'object' || child === null) continue
 
@@ -51,6 +49,12 @@ export function findEmbeddedAnnotations(object: unknown): readonly EmbeddedAnnot
 
   visit(object, [])
   return found
+}
+
+/** Reports whether a field asks for a load balancer address, either itself or in a YAML text that is its value. */
+function requestsAddress(key: string | number, value: unknown): boolean {
+  if (typeof value !== 'string') return false
+  return REQUEST_PATTERN.test(`${key}: ${value}`) || REQUEST_PATTERN.test(value)
 }
 
 /** Returns the items of a list with their indexes, or the fields of a map with their keys. */

@@ -82,8 +82,8 @@ function extractItem(
   }
 
   // If files may contain arbitrary YAML, an item of ours may be a template that still has placeholders.
-  const isRelevant = !allowForeignDocuments || isMetallbRelated(item)
-  const mayBeTemplate = allowForeignDocuments && isRelevant && isRecord(item)
+  const isOurs = !allowForeignDocuments || isMetallbRelated(item)
+  const mayBeTemplate = allowForeignDocuments && isOurs && isRecord(item)
   const unrenderedReason = mayBeTemplate ? checkForPlaceholders(item) : null
   const parsed = parseKubeObject(item, namespace)
   if (unrenderedReason !== null) return { problems: [createUnrenderedProblem(item, parsed, unrenderedReason)] }
@@ -91,8 +91,8 @@ function extractItem(
   // An unrelated document that is not a Kubernetes object, such as Helm values, may still ask for a LoadBalancer
   // Service. Only the location of that request is kept. The annotations are left out, because a problem with an
   // annotation can only be reported on a Kubernetes object.
-  const isObjectOrRelevant = parsed.ok || isRelevant || matchesObjectText(item, relevantTextPattern)
-  if (!isObjectOrRelevant) {
+  const isUnrelatedYaml = !parsed.ok && !isOurs && !matchesObjectText(item, relevantTextPattern)
+  if (isUnrelatedYaml) {
     return {
       foreign: NON_KUBERNETES_DOCUMENTS_LABEL,
       embeddedAnnotations: findEmbeddedAnnotations(item).map((embedded) => ({ ...embedded, annotations: {} })),

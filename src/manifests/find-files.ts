@@ -62,18 +62,18 @@ type WalkCallbacks = Readonly<{
  * copies. Symbolic links to directories are followed unless they lead back to an ancestor. Throws if the root cannot be
  * read or the tree has more than MAX_VISITED_PATHS entries.
  *
- * Only the recursion passes the last two parameters: `ancestorIds` concatenates the `/device.inode/` of each directory
- * above `dir`, and `seen` counts the paths of the whole walk.
+ * Only the recursion passes the last two parameters: `ancestorIds` identifies the directories above `dir` by device and
+ * inode, and `seen` counts the paths of the whole walk.
  */
 export function* walkManifestFiles(
   dir: string,
   visitor: WalkCallbacks,
-  ancestorIds = '',
+  ancestorIds: readonly string[] = [],
   seen = { paths: 0 },
 ): Generator<string> {
   // File IDs on Windows have 64 bits, so as numbers two directories could compare equal.
   const { dev, ino } = statSync(dir, { bigint: true })
-  const id = `/${dev}.${ino}/`
+  const id = `${dev}.${ino}`
   if (ancestorIds.includes(id)) return
 
   visitor.enter?.(dir)
@@ -92,7 +92,7 @@ export function* walkManifestFiles(
         )
       }
 
-      if (isDirectory) yield* walkManifestFiles(path, visitor, ancestorIds + id, seen)
+      if (isDirectory) yield* walkManifestFiles(path, visitor, [...ancestorIds, id], seen)
       else yield path
     } catch (thrown) {
       // Exceeding the limit ends the whole walk, whereas any other error affects only this path.

@@ -43,6 +43,8 @@ type GroupVersion = Readonly<{ group: string; version: string }>
  * Validates a MetalLB object against its CRD schema and returns a copy with defaults applied and unknown fields pruned.
  * Objects of other API groups are returned unchanged. Problems refer to `ref`. With `dropStatus`, the status is removed
  * before validation, as the API server does on a write.
+ *
+ * For an invalid object, the result has only a stub in `rest`, with the object's identity and any valid nodeSelectors.
  */
 export function validateAgainstCrdSchema(
   object: KubeObject,

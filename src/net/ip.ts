@@ -143,11 +143,14 @@ export function formatIp({ family, bits }: Ip): string {
 
 function findLongestZeroRun(groups: readonly number[]): { start: number; length: number } {
   let best = { start: 0, length: 0 }
-  for (let start = 0; start < IPV6_GROUPS; start++) {
+  let start = 0
+  while (start < IPV6_GROUPS) {
     let length = 0
     while (start + length < IPV6_GROUPS && groups[start + length] === 0) length++
     if (length > best.length) best = { start, length }
-    start += length
+
+    // Skip the run and the nonzero group that ends it.
+    start += length + 1
   }
   return best
 }

@@ -95,9 +95,11 @@ export function formatRange({ family, first, last }: IpRange): string {
 export function findWidestPrefixLength({ family, first, last }: IpRange): number {
   // Take the largest power of two that does not exceed the size of the range. A CIDR must start at a multiple of its
   // size, so one of that size might not fit, but one of half that size always does.
-  const hostBits = (last - first + 1n).toString(2).length - 1
+  const addressCount = last - first + 1n
+  const hostBits = addressCount.toString(2).length - 1 // This is floor(log2(addressCount)) for a bigint.
   const size = 1n << BigInt(hostBits)
 
+  // Round `first` up to a multiple of `size`.
   const firstAligned = ((first + size - 1n) / size) * size
   const fitsFullSize = firstAligned + size - 1n <= last
   return ADDRESS_BITS[family] - (fitsFullSize ? hostBits : hostBits - 1)

@@ -108,6 +108,7 @@ export class EntryTable {
   /**
    * Copies the forwarding entries of a Service to the unused name `copy`, where they stay until that name is set to an
    * empty list. The entries of any Service take precedence over the copies, so the kernel's rules do not change.
+   * Nothing is copied if the copies would exceed the quota of the namespace.
    */
   retain(service: string, copy: string): void {
     const records = (this.#lists.get(service) ?? []).filter((record) =>
@@ -173,8 +174,8 @@ export class EntryTable {
       this.#changes.set(key, Buffer.from(recordInEffect, 'latin1'))
     }
 
-    // A loose reverse-path check applies only while all Services of the address allow it (see `#isUnanimous`). That can
-    // change with the loose record itself, or with bucket 0 of the address, which every such Service has.
+    // A loose reverse-path check applies only while all Services of the address allow it. `#isUnanimous` decides that
+    // by counting the loose records and the records for bucket 0, so a change to either kind needs a new decision.
     if (isLooseReversePathRecord(put)) {
       const bucketZeroKey = getBucketZeroKey(put)
       const looseRecords = (this.#looseRecords.get(bucketZeroKey) ?? []).filter((other) => other !== record)
@@ -211,9 +212,8 @@ function encodeList({ forwards, rejects }: ServiceForwardingRules): readonly Buf
     const { ip, targets, buckets, links = [] } = entry
     puts.push(...encodeAddressRecords(entry))
 
-    // Omit the loose reverse-path records of a Service without targets. Such a Service does not constrain where
-    // forwarded packets go, so it must not count as allowing the loose check. That check would also apply to the other
-    // Services of the address.
+    // A loose reverse-path record is a vote to relax the check for all Services of the address (see `#isUnanimous`).
+    // A Service without targets gets no vote, because it has no influence on where packets are forwarded.
     const hasTargets = targets.length > 0 || buckets !== undefined
     const interfacePuts = links.map((link) => encodeAllowedInterfaceRecord(ip, link))
     puts.push(...interfacePuts.filter((put) => hasTargets || !isLooseReversePathRecord(put)))

@@ -120,11 +120,13 @@ function decodePortCounters(message: Buffer): PortCounters {
   const family = message[FAMILY_OFFSET] === 4 ? 'ipv4' : 'ipv6'
   const address = message.toString('latin1', ADDRESS_OFFSET, ADDRESS_OFFSET + (family === 'ipv4' ? 4 : 16))
   const port = message.readUInt16BE(PORT_OFFSET)
+  // The key must equal the binary string that `encodeTrafficKey` builds for the same port.
+  const key = String.fromCharCode(message.readUInt8(PROTOCOL_OFFSET), port >> 8, port & 0xff) + address
 
   const createdSets = message.readUInt8(CREATED_SETS_OFFSET)
 
   return {
-    key: String.fromCharCode(message.readUInt8(PROTOCOL_OFFSET), port >> 8, port & 0xff) + address,
+    key,
     family,
     values: TRAFFIC_COUNTERS.map((_, index) => readValue(message, index)),
     isNew: TRAFFIC_COUNTERS.map((_, index) => {

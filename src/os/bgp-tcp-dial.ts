@@ -136,8 +136,9 @@ function setOptions(
 }
 
 /**
- * Converts a connect error to an OperationalError. Without `from`, the kernel selects the source address, and failing
- * to find one means that the peer is unreachable.
+ * Converts a connect error to an OperationalError. An error about the source address becomes `unreachable`, because it
+ * means that the kernel found no address from which to reach the peer. A configured source address that is wrong fails
+ * earlier, when the socket is bound.
  */
 function toDialError(error: Error, action: string): OperationalError<TcpError> {
   const networkError = toNetworkError(error, action)

@@ -145,8 +145,7 @@ export class NativeResponderTableSyncer {
       const result = this.#attachFilterWithFallback((filter) =>
         this.#native.neighborFilter(this.#handle, code, link.index, filter),
       )
-      // Ignore a deleted link, which the link monitor will report. Without a filter all frames pass, so nothing is
-      // missed.
+      // Ignore a deleted link (ENODEV), which the link monitor will report.
       if (result < 0 && result !== -ENODEV) {
         throw createSystemError(result, `attach a socket filter on interface ${link.name}`)
       }

@@ -236,9 +236,8 @@ class LinkGroups {
     }
 
     // A deleted link (ENODEV) needs no groups.
-    const needsFallback = result !== 0 && result !== -ENODEV
-    const hasFallenBack = needsFallback && this.#joinAllMulticast()
-    if (!needsFallback || hasFallenBack) {
+    const isJoinedOrUnneeded = result === 0 || result === -ENODEV
+    if (isJoinedOrUnneeded || this.#joinAllMulticast()) {
       this.#missing.delete(groupId)
       return
     }

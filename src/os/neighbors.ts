@@ -66,7 +66,10 @@ export function listUnresolvedGateways(links: readonly Link[]) {
   })
 }
 
-/** Returns the permanent and the unresolved entries. The addon drops all others, of which a node may have thousands. */
+/**
+ * Returns the permanent and the unresolved neighbor entries of `ip`, or none if the netlink request fails. The addon
+ * drops the entries in other states, of which a node may have thousands.
+ */
 function listEntries(ip: Ip) {
   const header = new Uint8Array(NDMSG_BYTES)
   header[0] = ADDRESS_FAMILY_NUMBERS[ip.family]

@@ -92,6 +92,7 @@ export function decodeLinks(bytes: Uint8Array, { hasVrrp = false } = {}): Link[]
     if (!addresses) return link
 
     const { linkLocal, others } = addresses
+    // keepalived adds its floating addresses without duplicate address detection (DAD).
     const linkLocalMayFloat = hasVrrp && linkLocal?.skipsDad
     return {
       ...link,
@@ -109,8 +110,9 @@ type DecodedLink = Link & Readonly<{ kind: string; parent: number | null }>
 const GUEST_PORT_PATTERN = /^(?:tap|vnet|veth|fw)/
 
 /**
- * Clears `carrier` for each bridge whose uplinks all lack a carrier, and for the VLANs and macvlans on such a bridge.
- * The kernel reports that a bridge has a carrier as long as any port has one, even the port of a guest.
+ * Sets `isBridged` for each bridge that has uplinks, and for the VLANs and macvlans on such a bridge. Clears their
+ * `carrier` if all uplinks lack a carrier. The kernel reports that a bridge has a carrier as long as any port has one,
+ * even the port of a guest.
  */
 function applyUplinkCarriers(links: readonly DecodedLink[]): Link[] {
   // The uplinks of a bridge are its ports that do not lead to guests. A bridge without uplinks maps to undefined.
@@ -274,9 +276,12 @@ function decodeLink(bytes: Uint8Array): DecodedLink | undefined {
   const bondData = kind === 'bond' ? info.get(LINK_INFO_DATA) : undefined
   const activeSlave = bondData ? readUint32(decodeNetlinkAttributes(bondData).get(BOND_ACTIVE_SLAVE)) : null
 
+  // An interface index from another network namespace has no meaning in this one.
+  const isParentInOtherNamespace = attributes.has(ATTRIBUTE_PARENT_NAMESPACE)
+
   return {
     kind,
-    parent: attributes.has(ATTRIBUTE_PARENT_NAMESPACE) ? null : readUint32(attributes.get(ATTRIBUTE_PARENT)),
+    parent: isParentInOtherNamespace ? null : readUint32(attributes.get(ATTRIBUTE_PARENT)),
     ...(kind === 'vrf' && { isVrf: true }),
     ...(masterKind === 'vrf' && { isVrfMember: true }),
     ...(activeSlave !== null && { activeSlave }),

@@ -64,10 +64,13 @@ const INTERFACE_INDEX_OFFSET = 0xffff_f008
  */
 export function openNeighborReplySocket(ip: Ip, link: Link): ArpNdpProbeSocket {
   const protocol = ip.family === 'ipv4' ? 'arp' : 'ndp'
+  // The filter compares one 32-bit word, which is a whole IPv4 address but only the end of an IPv6 address.
+  const lastAddressWord = Number(ip.bits & 0xffff_ffffn)
+
   return openPacketSocket(link, ETHER_TYPES[protocol], [
     ...REPLY_FILTERS[protocol],
     buildBpfStatement(BPF_LOAD_WORD, REPLY_ADDRESS_OFFSETS[protocol]),
-    ...buildBpfValueInListCheck(Number(ip.bits & 0xffff_ffffn)),
+    ...buildBpfValueInListCheck(lastAddressWord),
     buildBpfStatement(BPF_LOAD_WORD, INTERFACE_INDEX_OFFSET),
     ...buildBpfValueInListCheck(link.index),
   ])

@@ -98,6 +98,7 @@ export function readIpv4DefaultGateways(): readonly string[] {
  * because CNI plugins add one per node. If `link` is given, the routes of other interfaces are ignored too.
  */
 export function parseDefaultGateways(routes: string, routes6: string, link?: string): readonly string[] {
+  // The two files have the interface name in different columns, so all columns are searched.
   const usesLink = (row: Row) => link === undefined || row.includes(link)
 
   const ipv4Routes = parseDefaultRoutes(routes).filter(usesLink)

@@ -92,7 +92,10 @@ export class RouterDiscoverySession {
     this.#timer?.cancel()
   }
 
-  /** Records an advertisement. Returns whether the router was added to the discovered routers. */
+  /**
+   * Records when a router last advertised. If that adds a new router, calls `onChange` and returns true. Once there are
+   * MAX_ROUTERS routers, a new one replaces a stale one, or is ignored if none is stale.
+   */
   #recordRouter(router: string, nowMs: number): boolean {
     const isNew = !this.#lastSeenMs.has(router)
     if (isNew && this.#lastSeenMs.size >= MAX_ROUTERS) {

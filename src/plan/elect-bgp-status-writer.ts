@@ -54,8 +54,10 @@ export function findOtherBgpAnnouncer(
   { clusterState, node }: PlanContext,
 ): string | null {
   const { speakers, noBgpSession, legacySpeakers, drained } = clusterState
-  const isAnySessionKnown = noBgpSession !== undefined && noBgpSession.size !== speakers.size
-  if (!isAnySessionKnown) return null
+  if (noBgpSession === undefined) return null // The state of the other nodes' sessions is unknown.
+
+  const areAllSpeakersWithoutSession = noBgpSession.size === speakers.size
+  if (areAllSpeakersWithoutSession) return null
 
   const nonDraining = { ...clusterState, draining: false }
   for (const other of findCandidates(service, endpoints, clusterState)) {

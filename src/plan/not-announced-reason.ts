@@ -242,10 +242,8 @@ export function getNotAnnouncedDependencies(
 
   const announcesAlone = (node: string) => {
     const alone = { ...clusterState, draining: false, speakers: new Set([node]) }
-    return (
-      planL2ForAllNodes(service, endpoints, alone).announcer ??
-      planBgp(service, endpoints, { clusterState: alone, node }).announce
-    )
+    const announcesOnLayer2 = planL2ForAllNodes(service, endpoints, alone).announcer !== null
+    return announcesOnLayer2 || planBgp(service, endpoints, { clusterState: alone, node }).announce
   }
 
   const found = sampled.find(announcesAlone)

@@ -23,6 +23,7 @@ export function findNodesWithOnlyTerminatingEndpoints(
   if (externalTrafficPolicy !== 'Local' || treatsTerminatingAsReady) return NO_NODES
   if (!endpoints.some(({ isTerminating }) => isTerminating)) return NO_NODES
 
+  // `isTerminating` is set only for endpoints that can still serve.
   const nodes = new Set<string>()
   for (const { isTerminating, nodeName } of endpoints) {
     if (isTerminating && nodeName) nodes.add(nodeName)

@@ -42,7 +42,10 @@ export async function sendLocalCommand(daemon: LocalDaemonAddress, command: Admi
   return (await requestFromDaemon(daemon, command)).trim()
 }
 
-/** Tries each possible address of the daemon's socket, and returns the body from the first one that responds. */
+/**
+ * Tries each possible address of the daemon's socket, and returns the body from the first one that responds. Throws an
+ * OperationalError with code `refused` if the status is not 200, or `noDaemon` if no address responds.
+ */
 async function requestFromDaemon(daemon: LocalDaemonAddress, adminRequest: AdminRequest): Promise<string> {
   const reasons: string[] = []
   for (const socketPath of listAdminSocketPaths(daemon.component, daemon.runDirectory)) {

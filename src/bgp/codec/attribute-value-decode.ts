@@ -95,6 +95,7 @@ function readLargeCommunities(value: Uint8Array): string[] {
 
   const ascending = triples.toSorted((a, b) => {
     const firstDifference = a.findIndex((part, index) => part !== b[index])
+    if (firstDifference === -1) return 0
     return (a[firstDifference] ?? 0) - (b[firstDifference] ?? 0)
   })
   return [...new Set(ascending.map((triple) => triple.join(':')))]

@@ -125,7 +125,10 @@ type DecodeContext = Readonly<{
   errors: UpdateErrorCollector
 }>
 
-/** Validates an attribute against its rule, and adds either its value to `draft` or its error to `errors`. */
+/**
+ * Validates an attribute against its rule. Adds its decoded value to `draft`, or its error to `errors`. A valid
+ * attribute that has no decoder is added to `unknown`.
+ */
 function handleKnownAttribute(raw: RawAttribute, rule: PathAttributeRule, context: DecodeContext): void {
   const { draft, unknown, codecOptions, errors } = context
   const { name } = rule
@@ -171,6 +174,7 @@ function handleKnownAttribute(raw: RawAttribute, rule: PathAttributeRule, contex
 /**
  * Decodes MP_REACH_NLRI or MP_UNREACH_NLRI into `draft`. An attribute for a family that was not negotiated is
  * discarded. An unreadable one resets the session, because its prefixes cannot be withdrawn (RFC 7606 §7.11).
+ * An MP_REACH_NLRI without a valid next hop causes treat-as-withdraw.
  */
 function handleMultiprotocolAttribute(
   raw: RawAttribute,

@@ -113,9 +113,9 @@ function findMissingAttribute({ announced }: UpdateFields, { draft, present }: D
 }
 
 /**
- * Returns whether an UPDATE error requires a session reset. If an UPDATE has attributes but no reachable prefixes, a
- * treat-as-withdraw error may have hidden its prefixes, so the session is reset (RFC 7606 §5.2). An MP_REACH_NLRI for a
- * family that was not negotiated counts as having reachable prefixes.
+ * Returns whether an UPDATE error requires a session reset. A treat-as-withdraw error requires one if the UPDATE
+ * announces nothing, because the error may have hidden its prefixes (RFC 7606 §5.2). The exception is an UPDATE whose
+ * only attribute is MP_UNREACH_NLRI, which is not expected to announce anything.
  */
 function requiresSessionReset(
   { treatment }: UpdateError,
@@ -124,10 +124,11 @@ function requiresSessionReset(
 ): boolean {
   if (treatment !== 'treatAsWithdraw') return treatment === 'reset'
 
+  // An MP_REACH_NLRI that was discarded because its family was not negotiated still counts as an announcement.
   const hasOtherFamily = present.has(ATTRIBUTE_TYPE_CODES.mpReach) && draft.mpReach === undefined
   const hasAnnouncements = announced.length > 0 || (draft.mpReach?.prefixes.length ?? 0) > 0 || hasOtherFamily
-  const onlyUnreach = present.size === 1 && draft.mpUnreach !== undefined
-  return !hasAnnouncements && !onlyUnreach
+  const hasOnlyMpUnreach = present.size === 1 && draft.mpUnreach !== undefined
+  return !hasAnnouncements && !hasOnlyMpUnreach
 }
 
 type AssembleOptions = Readonly<{ codecOptions: CodecOptions; updateError: UpdateError | null }>

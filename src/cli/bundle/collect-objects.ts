@@ -121,6 +121,7 @@ export async function collectObjects(
   const { slices, namespaces, events } = buildDependentRequests(lists, namespace)
   await Promise.all([collect(slices), collect(namespaces), collect(events)])
 
+  // A listing that failed after its first pages has left Pods in `pods` that the bundle does not contain.
   return { lists, pods: lists.has(PODS) ? pods : [] }
 }
 

@@ -47,8 +47,9 @@ Removed values read <redacted>. Equal sharing keys have the same <sharing-key-N>
 `
 
 /**
- * Runs `doctor` and then writes the bundle, also if `doctor` has failed. `runDoctor` passes its result to the callback.
- * Returns the exit status of `doctor` or rethrows its error. Throws a usage error if `file` cannot be written.
+ * Runs `doctor` and then writes the bundle, even if `doctor` throws an OperationalError. `runDoctor` passes its result
+ * to the callback. Returns the exit status of `doctor` or rethrows its error. Throws a usage error if `file` cannot be
+ * written.
  */
 export async function runWithBundle(
   context: CommandContext,
@@ -75,7 +76,10 @@ export async function runWithBundle(
   return status
 }
 
-/** The `doctor` option holds the result of that command, or a string that says why there is no result. */
+/**
+ * Collects the bundle, writes it to `file`, and tells the user what it lacks. `doctor` is the result of that command,
+ * or a string that says why there is no result.
+ */
 async function writeBundle(
   { io, clock, trapInterrupts }: CommandContext,
   cluster: Cluster,

@@ -90,7 +90,10 @@ export class Scrubber {
     }
   }
 
-  /** Returns a copy of a JSON value with every string cleaned. */
+  /**
+   * Returns a copy of a JSON value with every string scrubbed. A field that holds a sharing key gets a pseudonym. A
+   * field whose name suggests a secret is redacted, and so are objects that are nested deeper than `MAX_DEPTH`.
+   */
   scrubValue(value: unknown, depth = 0): unknown {
     if (typeof value === 'string') return this.scrubText(value)
     if (depth > MAX_DEPTH) return REDACTED
@@ -160,8 +163,9 @@ export class Scrubber {
   }
 
   /**
-   * Pseudonyms are serial numbers, because a hash of a short key could be reversed with a dictionary. An empty key
-   * means that the Service does not share, so it stays empty.
+   * Returns the pseudonym of a sharing key, and issues a new one on first use. Pseudonyms are serial numbers, because a
+   * hash of a short key could be reversed with a dictionary. An empty key means that the Service does not share, so it
+   * stays empty.
    */
   #getPseudonym(key: string): string {
     const isAlreadyPseudonym = this.#issuedPseudonyms.has(key)

@@ -124,7 +124,7 @@ export class FieldSelector {
       case 'command':
       case 'args':
         if (!Array.isArray(value)) return []
-        return value.map((arg, index) => this.#selectArgument(String(arg), String(value[index - 1])))
+        return value.map((arg, index) => this.#selectArgument(String(arg), String(value[index - 1] ?? '')))
       case 'env':
         return Array.isArray(value) ? value.map((variable) => this.#selectVariable(variable)) : []
       default:

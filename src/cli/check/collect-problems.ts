@@ -213,7 +213,8 @@ function truncateSimilar(problems: readonly Problem[]): Problem[] {
     const [first, ...others] = similar
     if (!first || similar.length <= MAX_PROBLEMS_PER_CODE) return similar
 
-    const scope = first.object.kind === '' ? 'file' : 'object'
+    const namesObject = first.object.kind !== ''
+    const scope = namesObject ? 'object' : 'file'
     const omitted = similar.length - MAX_PROBLEMS_PER_CODE
     const message = `${first.message} This ${scope} has ${omitted} more similar problems that are not listed.`
     return [{ ...first, message }, ...others.slice(0, MAX_PROBLEMS_PER_CODE - 1)]

@@ -126,15 +126,18 @@ function wrapCommandLine(line: string): string {
   const words = line.match(/(?:"[^"]*"|'[^']*'|\S)+/g) ?? []
 
   const lines: string[] = []
-  // Each word is appended after a space, so the first line is indented by two columns and the others by four.
-  let current = ' '
+  let indent = '  '
+  let lineWords: string[] = []
+  const formatLine = (parts: readonly string[]): string => `${indent}${parts.join(' ')}`
+
   for (const word of words) {
-    const columnsWithWord = `${current} ${word} \\`.length
+    const columnsWithWord = formatLine([...lineWords, word, '\\']).length
     if (columnsWithWord > HELP_WIDTH_COLUMNS) {
-      lines.push(`${current} \\`)
-      current = '   '
+      lines.push(formatLine([...lineWords, '\\']))
+      indent = '    '
+      lineWords = []
     }
-    current += ` ${word}`
+    lineWords.push(word)
   }
-  return [...lines, current].join('\n')
+  return [...lines, formatLine(lineWords)].join('\n')
 }

@@ -29,7 +29,7 @@ function defineDrainCommand(): DocumentedCommand {
     ],
     completes: ['node'],
   })
-    .argument('<node...>', 'one node, as NAME or node/NAME')
+    .argument('<node...>', 'one node, as NAME or node/NAME') // Variadic, to accept the two words `node NAME`.
     .usage('[options] <node>')
     .option('--reason <text>', 'reason to record in the annotation')
     .option('--force', 'drain even if clients would fail at the node that takes over')
@@ -55,7 +55,7 @@ function defineUndrainCommand(): DocumentedCommand {
     examples: [{ comment: 'End the maintenance of a node', args: 'undrain worker-1' }],
     completes: ['node'],
   })
-    .argument('<node...>', 'one node, as NAME or node/NAME')
+    .argument('<node...>', 'one node, as NAME or node/NAME') // Variadic, to accept the two words `node NAME`.
     .usage('[options] <node>')
     .addOption(createDryRunOption('only print whether the node would be undrained'))
     .action((args: string[], options: Pick<DrainOptions, 'dryRun'>, command: Command) =>

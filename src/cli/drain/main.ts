@@ -133,8 +133,8 @@ async function approveSuccessors(
 }
 
 /**
- * Prints the handovers and the open connections. Returns the exit status, which is 0 only if the node announces
- * nothing.
+ * Prints the handovers and the open connections, or an error if the speaker has not confirmed the drain. Returns the
+ * exit status, which is 0 only if the node announces nothing.
  */
 async function reportDrain(
   context: CommandContext,

@@ -26,14 +26,14 @@ export function parseKindAndName<Kind extends string>(
   args: readonly string[],
   kinds: readonly Kind[],
 ): Readonly<{ kind: Kind; name: string }> {
-  const [typedKind = '', ...parts] = args.join('/').split('/')
+  const [typedKind = '', ...nameParts] = args.flatMap((arg) => arg.split('/'))
 
   // The kind may be a plural, an alias, or qualified with its API group.
   const word = typedKind.toLowerCase().replace(/\.metallb\.io$/, '')
   const singulars = [word, word.replace(/s$/, ''), word.replace(/es$/, '')]
   const forms = new Set(singulars.map((form) => KIND_ALIASES.get(form) ?? form))
   const kind = kinds.find((candidate) => forms.has(candidate))
-  if (kind !== undefined) return { kind, name: parts.join('/') }
+  if (kind !== undefined) return { kind, name: nameParts.join('/') }
 
   const suggestion = findClosestMatch(typedKind, kinds)
   const hint =

@@ -48,7 +48,7 @@ function renderHeadline(response: ExplainResponse, { width, paint }: TerminalLay
   // A summary calls its object "it". The headline names the object instead.
   const [state, ...details] = splitSentences(sanitizeForTerminal(response.headline ?? summary))
   const subject = `${capitalize(kind)} ${name}`
-  const statement = state.startsWith('it ') ? state.replace('it', () => subject) : `${subject}: ${state}`
+  const statement = state.startsWith('it ') ? `${subject} ${state.slice('it '.length)}` : `${subject}: ${state}`
 
   const sentences = [`${statement.replace(/\.$/, '')}${duration}`, ...details].map(endSentence)
   return sentences

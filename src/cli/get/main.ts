@@ -38,11 +38,8 @@ type Kind = (typeof KINDS)[number]
 type Query = Readonly<{ kind: Kind; namespace: string; name: string }>
 /** The selected rows, with the name of each, and a function that renders them. */
 type Listing = Readonly<{ items: readonly unknown[]; names: readonly string[]; render(options: TableOptions): string }>
-/**
- * `isUnapplied` is true if the named pool or peer exists in the cluster. The field is used only if the listing has no
- * row for that object. An object that exists but has no row is left out of the configuration because of an error.
- */
-type Result = Readonly<{ listing: Listing; warnings: readonly string[]; status: number; isUnapplied?: boolean }>
+/** `objectExists` is true if the named pool or peer exists in the cluster, even if the listing has no row for it. */
+type Result = Readonly<{ listing: Listing; warnings: readonly string[]; status: number; objectExists?: boolean }>
 
 /** The resource names that `-o name` prints, as kubectl does. */
 const RESOURCE_NAMES = {
@@ -65,20 +62,21 @@ const INPUTS: Readonly<Record<Kind, Readonly<Record<'rows' | 'cells', readonly D
   peer: { rows: ['BGPPeer', 'LastGoodConfig'], cells: ['Node', 'BGPSessionState'] },
 }
 
-/** Runs `get`. Returns 1 if the named object does not exist or no controller is the leader, and otherwise 0. */
+/** Runs `get`. Returns 1 if the named object is missing or unapplied, or if no controller leads, and otherwise 0. */
 export async function runGet(context: CommandContext, args: readonly string[], options: GetOptions): Promise<number> {
   const { io, clock } = context
   const target = parseKindAndName(args, KINDS)
 
   const cluster = await context.connect()
   const query = resolveQuery(target, options.allNamespaces ? '' : cluster.objectNamespace)
-  const { listing, warnings, status, isUnapplied } = await readListing(cluster, clock, query)
+  const { listing, warnings, status, objectExists } = await readListing(cluster, clock, query)
   for (const warning of warnings) io.warn(`Warning: ${warning}`)
 
   const isNamedObjectMissing = query.name !== '' && listing.items.length === 0
   if (isNamedObjectMissing) {
     let problem: string
-    if (isUnapplied) {
+    if (objectExists) {
+      // An object that exists but has no row is left out of the configuration because of an error.
       const explainCommand = context.formatCommand('explain', query.kind, query.name)
       problem = `exists, but its current spec is not applied. To see why, run: ${explainCommand}`
     } else {
@@ -174,7 +172,7 @@ async function readListing(cluster: Cluster, clock: Clock, query: Query): Promis
 
   return {
     listing: await buildListing(reading, query),
-    isUnapplied: view.configuration.objects.some(
+    objectExists: view.configuration.objects.some(
       ({ kind, metadata }) => kind === CONFIG_KINDS[query.kind] && metadata.name === query.name,
     ),
     warnings: [...new Set([...reading.warnings, ...unreadable])],
@@ -207,7 +205,7 @@ function listNamed<Row extends Readonly<{ name: string }>>(
     .filter(({ name }) => query.name === '' || name === query.name)
     .toSorted((a, b) => compareStrings(a.name, b.name))
 
-  // Unresponsive nodes come first.
+  // Unresponsive nodes come first. Only their rows have the field `unresponsive`.
   const isUnresponsive = (row: Row): boolean => 'unresponsive' in row
   const items = [...selected.filter(isUnresponsive), ...selected.filter((row) => !isUnresponsive(row))]
   return { items, names: items.map(({ name }) => name), render: (options) => render(items, options) }

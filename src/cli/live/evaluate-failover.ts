@@ -42,6 +42,7 @@ export function evaluateFailover({
       return { ok: false, reason: 'no other node has reported the Service, so it may have stayed on the drained node' }
     }
 
+    // The `node` of an outcome is null if the --client command made the probe.
     const isProbedFromNode = outcomes.some(({ node }) => node !== null)
     if (isProbedFromNode) {
       return {

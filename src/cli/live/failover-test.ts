@@ -85,7 +85,10 @@ export async function runFailoverTest(
   return hasPassed ? EXIT_CODE.ok : EXIT_CODE.problemsFound
 }
 
-/** Chooses the address, the node to drain and the clients. Writes nothing. */
+/**
+ * Chooses the address, the node to drain and the clients, without writing to the cluster. Also traps interrupts, so
+ * that Ctrl-C aborts the plan's `signal`.
+ */
 async function planTest(
   context: CommandContext,
   cluster: Cluster,
@@ -140,7 +143,7 @@ async function readProbeTarget(
     throw createUsageError(`Service ${service} does not exist${hint}`)
   }
 
-  // The address becomes an argument of the command of --client, which may pass it to a remote shell.
+  // Only a valid IP address is accepted, because the --client command may pass it to a remote shell.
   const ip = (object.status?.loadBalancer?.ingress ?? [])
     .map((ingress) => parseIp(ingress.ip ?? ''))
     .find((parsed) => parsed?.family === 'ipv4')

@@ -199,6 +199,7 @@ async function printDryRun({ context, client, options, moveId }: MoveRun, reques
 
 /**
  * Polls the reservation until the controller has answered the request, reports the answer, and returns the exit status.
+ * A rejected request is withdrawn. After a timeout or an interrupt, the request stays pending.
  */
 async function waitForMove(run: MoveRun, request: MoveRequest, signal: AbortSignal): Promise<number> {
   const { context, client, options, moveId } = run

@@ -103,7 +103,8 @@ export function readUndoRecord({ object, takeFrom: from, service: to }: StoredRe
   }
 
   const { previous } = record
-  const sourceHadAddress = record.sourceHadAddress !== false
+  const sourceHadAddress = typeof record.sourceHadAddress === 'boolean' ? record.sourceHadAddress : true
+
   // A `previous` of null means that the reservation was created for this move, so that undoing the move deletes it.
   return { from, to, sourceHadAddress, previous: previous === null ? null : snapshotReservation(previous) }
 }

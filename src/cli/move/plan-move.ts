@@ -103,7 +103,8 @@ function planNewMove({ from, to, source, reservations }: MoveState): MovePlan {
     if (!isOver) return { type: 'otherMovePending', reservation: existing }
   }
 
-  // Both IP families move, even if only the Service or only its reservation has both.
+  // A dual-stack source moves both of its addresses. Otherwise, the addresses of an existing reservation move, because
+  // the reservation may also hold an address of the other IP family.
   const isSourceDualStack = sourceAddresses.length > 1
   const addresses = existing && !isSourceDualStack ? existing.addresses : sourceAddresses
 

@@ -97,7 +97,7 @@ export class AnnouncementSimulator {
 
   /**
    * Returns the Layer 2 announcements, BGP routes and skip reasons of all nodes for a Service. The result is empty if
-   * the speakers ignore the Service or it has no address.
+   * the speakers ignore the Service or it has no address. Without a valid configuration, it has only skip reasons.
    */
   getAnnouncements(assigned: SimulatedService): ServiceAnnouncements {
     if (!isAnnounced(assigned)) return NO_ANNOUNCEMENTS
@@ -176,9 +176,11 @@ export class AnnouncementSimulator {
     const isServed = endpoints.some(({ canServe }) => canServe) || isAnnouncedWithoutEndpoints(service)
     if (!this.#hasNodes && this.hasAdvertisement(assigned) && isServed) return 'Nodes'
 
+    // For `announceFailed`, a speaker's report would only add the interfaces of the speaker's own node.
     if (status.reason === 'announceFailed') return status
 
-    // A speaker's report also says whether a node without a running speaker would announce the Service.
+    // A speaker's report also says whether a node without a running speaker would announce the Service. No particular
+    // speaker makes the report here, so the reporter has no node name and no interfaces.
     const reporter = { clusterState, node: '', interfaces: new Set<string>(), arpInterfaces: [] }
     return getNotAnnouncedReport(service, endpoints, reporter) ?? status
   }
@@ -212,6 +214,10 @@ export class AnnouncementSimulator {
     return plans
   }
 
+  /**
+   * Returns a node's routes for one Service, sorted by peer and prefix. If several Services originate a prefix, the row
+   * shows the route that is merged from all of them.
+   */
   #buildBgpRows(node: string, plan: BgpPlan | undefined): readonly BgpRouteRow[] {
     if (!plan?.announce) return []
 

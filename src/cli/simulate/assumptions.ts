@@ -157,11 +157,14 @@ function findDanglingReferences({ problems, services }: AssumptionInput): readon
   ]
 }
 
-/** Returns, for each pool in use, the running speakers that its L2Advertisements select. */
+/**
+ * Returns one entry for each pool in use. `nodes` are the running speakers that the pool's L2Advertisements select.
+ * `namesInterfaces` is true if one of these L2Advertisements is restricted to named interfaces.
+ */
 function listLayer2Candidates(input: AssumptionInput): readonly { nodes: string[]; namesInterfaces: boolean }[] {
   const { model, settings, announcements } = input
-  const served = listAdvertised(input).filter((assigned) => announcements.hasEndpointFacts(assigned))
-  const poolsInUse = new Set(served.map(({ pool }) => pool ?? ''))
+  const withKnownEndpoints = listAdvertised(input).filter((assigned) => announcements.hasEndpointFacts(assigned))
+  const poolsInUse = new Set(withKnownEndpoints.map(({ pool }) => pool ?? ''))
 
   // Without --speakers, every node has a running speaker.
   const hasSpeaker = (node: string) => settings.speakers?.includes(node) ?? true

@@ -124,19 +124,22 @@ function resolveBgpObjects({ namespace, objects, report, hasLeader, failures }: 
   // The report covers a Secret if the BGPPeers in the report refer to every key that `peers` need from that Secret.
   const coveredKeysBySecret = listPasswordSecretKeys(currentCopies ? reportedPeers : [])
   const neededKeysBySecret = listPasswordSecretKeys(peers)
-  const unknownSecrets = [...neededKeysBySecret]
+  const placeholderSecrets = [...neededKeysBySecret]
     .filter(([name, keys]) => !keys.isSubsetOf(coveredKeysBySecret.get(name) ?? new Set()))
     .map(([name, keys]) => buildPlaceholderSecret({ namespace, name }, keys))
-  if (unknownSecrets.length > 0) {
+  if (placeholderSecrets.length > 0) {
     reasons.Secret =
       reasons.ControllerReport ?? 'the controller has not checked the password Secret of at least one BGPPeer'
   }
 
-  const standIns = currentCopies?.filter(({ kind }) => kind !== 'BGPPeer') ?? []
-  return [...peers, ...standIns, ...unknownSecrets]
+  const reportedSecretsAndExtras = currentCopies?.filter(({ kind }) => kind !== 'BGPPeer') ?? []
+  return [...peers, ...reportedSecretsAndExtras, ...placeholderSecrets]
 }
 
-/** Clears a failure to list the BGPPeers if the report has current copies of them, or else says why it has none. */
+/**
+ * Clears a failure to list the BGPPeers if the report has current copies of them. If it has none and no controller is
+ * the leader, adds the missing leader to the failure's message.
+ */
 function revisePeerFailure(
   { reasons, missingCrds }: ReadFailures,
   { hasCurrentCopies, hasLeader }: Readonly<{ hasCurrentCopies: boolean; hasLeader: boolean }>,

@@ -34,6 +34,7 @@ export async function isLeaderChanging(
     const acquiredMs = renewedMs - heldMs
     const expiredMs = renewedMs + leaseDurationSeconds * 1000
 
+    // A released Lease counts as expired, because its holder releases it by writing a very short duration.
     const changedMs = hasLeader ? acquiredMs : expiredMs
     const isRecent = Math.abs(nowMs - changedMs) < HANDOVER_GRACE_MS
     if (!isRecent) return false

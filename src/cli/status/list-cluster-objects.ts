@@ -49,7 +49,10 @@ export class ReadFailures {
   /** The error of each list whose CRD is not installed, by the name of the CRD. */
   readonly missingCrds = new Map<string, KubeError>()
 
-  /** Awaits the read of an input. If it fails with an OperationalError, records the reason and returns null. */
+  /**
+   * Awaits the read of an input, and returns null if it fails with an OperationalError. Records a missing CRD in
+   * `missingCrds`. Records the error in `reasons`, unless it only means that the cluster lacks an optional API.
+   */
   async tolerate<T>(input: DiagnosticInput, reading: Promise<T>): Promise<T | null> {
     try {
       return await reading

@@ -80,12 +80,12 @@ export function computeRefreshPauseMs(readMs: number): number {
  */
 export async function readCluster(cluster: Cluster, clock: Clock, options: ReadOptions = {}): Promise<ClusterReading> {
   const { api } = cluster
-  const { reportsMissingCrds = false } = options
+  const { reportsMissingCrds: callerShowsMissingCrds = false } = options
   const namespace = await cluster.findMetallbNamespace()
   const failures = new ReadFailures()
 
   const [objects, reported, endpoints = null] = await Promise.all([
-    listClusterObjects(cluster, { namespace, toleratesMissingCrds: reportsMissingCrds }, failures),
+    listClusterObjects(cluster, { namespace, toleratesMissingCrds: callerShowsMissingCrds }, failures),
     readControllerState(cluster, { clock, failures, fresh: options.fresh }),
     options.service && failures.tolerate('EndpointSlice', fetchServiceEndpoints(api, options.service)),
   ])
@@ -127,8 +127,8 @@ export async function readCluster(cluster: Cluster, clock: Clock, options: ReadO
     nowMs,
   }
 
-  const missingCrds = reportsMissingCrds ? [] : [...failures.missingCrds.values()].map(describeError).toSorted()
-  return { sources, controller, warnings: [...listWarnings(controller, failures), ...missingCrds] }
+  const crdWarnings = callerShowsMissingCrds ? [] : [...failures.missingCrds.values()].map(describeError).toSorted()
+  return { sources, controller, warnings: [...listWarnings(controller, failures), ...crdWarnings] }
 }
 
 /** Records the inputs that are unknown because a daemon does not provide them, even if every request has succeeded. */
@@ -202,23 +202,23 @@ function insertNoLeaderFinding(findings: StatusResponse['findings']): StatusResp
 /** Builds the `doctor` response, with additional checks for a missing leader and for unreadable inputs. */
 export async function buildClusterDoctorResponse({ sources, controller }: ClusterReading): Promise<DoctorResponse> {
   const response = await buildDoctorResponse(sources)
-  const { Lease, GlobalService, LastGoodConfig } = sources.view.unreadable ?? {}
+  const readErrors = sources.view.unreadable
   const checks = [
-    ...listUnknownCheck('GlobalServices', GlobalService),
-    ...listUnknownCheck('Last valid configuration', LastGoodConfig),
+    ...listUnknownCheck('GlobalServices', readErrors?.GlobalService),
+    ...listUnknownCheck('Last valid configuration', readErrors?.LastGoodConfig),
     ...response.checks,
   ]
 
   const subject = 'Leader election'
   if (controller.missingLeader === null) {
-    return { ...response, checks: [...listUnknownCheck(subject, Lease), ...checks] }
+    return { ...response, checks: [...listUnknownCheck(subject, readErrors?.Lease), ...checks] }
   }
 
   const failed: DoctorCheckResult = {
     group: 'cluster',
     subject,
     result: 'failed',
-    summary: Lease ?? 'no controller is the leader',
+    summary: readErrors?.Lease ?? 'no controller is the leader',
     notChecked: [],
     findings: [response.findings.length], // The index of the finding that is added.
   }

@@ -187,9 +187,12 @@ function summarizeConfiguration({ staleConfig, findings }: StatusResponse): Sect
   }
 
   const groupFindings = findings.filter(({ group }) => group === 'configuration')
-  // An error does not block the configuration if its object selects no node.
-  const found = countFindings(groupFindings.toSorted(compareFindings))
-  return groupFindings.length === 0 ? null : { title, summary: `in use, with ${found}` }
+  if (groupFindings.length === 0) return null
+
+  // These findings can include errors, because an error in an object that selects no node does not block the
+  // configuration.
+  const counts = countFindings(groupFindings.toSorted(compareFindings))
+  return { title, summary: `in use, with ${counts}` }
 }
 
 function summarizeServices(response: StatusResponse): SectionSummary {
@@ -246,7 +249,8 @@ function summarizeNodes({ nodes: rows, findings, configured, unreadable }: Statu
   }
 
   // Each node that has opted out of announcing gets a line with its reasons. A drain or a NotReady condition that
-  // already has a finding is removed from the node's row first, so that it is not listed a second time.
+  // already has a finding is removed from the node's row first, so that it is not listed a second time. The row records
+  // a NotReady condition in `lastResort`.
   const optOutFindings = findings.filter(
     ({ code }) => code === 'nodeDrained' || code === 'undrainForgotten' || code === 'nodeNotReady',
   )

@@ -192,7 +192,10 @@ async function cleanService(api: KubeApi, planned: ServiceCleanup, hasReplacedMe
   }
 }
 
-/** Deletes an object, unless one with another UID has replaced it since the plan was made. */
+/**
+ * Deletes an object, unless one with another UID has replaced it since the plan was made. For the BGPPeer CRD, first
+ * turns off its conversion webhook.
+ */
 async function deleteIfUnchanged(api: KubeApi, { resource, namespace, name, uid }: Deletion): Promise<void> {
   // The API server cannot delete BGPPeers that are stored as v1beta1 without the conversion webhook, which is gone.
   const isBgpPeerCrd = name === `${BGP_PEERS.plural}.${BGP_PEERS.group}`

@@ -152,7 +152,9 @@ export function listClaimSteps(service: Service, table: AllocationTable): readon
 function describeClaims(address: string, { key }: Service, table: AllocationTable): readonly string[] {
   const claims: string[] = []
 
-  const users = [...table.listHolders(address), table.findUnmanagedUser(address, key) ?? []].flat()
+  const users = [...table.listHolders(address)]
+  const unmanagedUser = table.findUnmanagedUser(address, key)
+  if (unmanagedUser !== undefined) users.push(unmanagedUser)
   if (users.length > 0) claims.push(`in use by ${formatList(users.toSorted())}`)
 
   for (const record of table.reservations.listRetainedRecords(address)) {

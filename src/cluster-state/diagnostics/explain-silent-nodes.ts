@@ -15,7 +15,8 @@ import type { ExplainContext } from './explain-types.ts'
 export type SilentNode = Readonly<{ node: string; observation: string; isConfirmed: boolean }>
 
 /**
- * Returns, by name, the nodes that Kubernetes or other speakers do not hear from, unless they are down for maintenance.
+ * Returns, by name, the nodes that do not answer other speakers or do not report to Kubernetes. Missing reports to
+ * Kubernetes are ignored for a node that is down for maintenance.
  */
 export function findSilentNodes({ status, cluster }: ExplainContext): ReadonlyMap<string, SilentNode> {
   const liveNodes = new Set(status.nodes.filter(hasRunningSpeaker).map(({ name }) => name))
@@ -30,12 +31,11 @@ export function findSilentNodes({ status, cluster }: ExplainContext): ReadonlyMa
 
       // If only one speaker reports the node, that speaker may itself be at fault. Its report is believed only if there
       // is no other live speaker that could confirm it.
-      const hasSingleReporter = reports.length === 1
-      const isConfirmed = !hasSingleReporter || liveNodes.size === 1
-      const observation = isConfirmed
-        ? 'does not answer the other speakers'
-        : `does not answer the speaker on ${reports[0]?.node} (no other speaker reports that)`
-      silentNodes.set(node, { node, observation, isConfirmed })
+      const isDoubtful = reports.length === 1 && liveNodes.size > 1
+      const observation = isDoubtful
+        ? `does not answer the speaker on ${reports[0]?.node} (no other speaker reports that)`
+        : 'does not answer the other speakers'
+      silentNodes.set(node, { node, observation, isConfirmed: !isDoubtful })
     } else if (!ready && maintenance !== 'down') {
       silentNodes.set(node, { node, observation: 'does not report to Kubernetes', isConfirmed: true })
     }

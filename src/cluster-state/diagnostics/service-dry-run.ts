@@ -67,7 +67,7 @@ export class ServiceDryRunner {
 
   /**
    * Returns an allocation table for the given pools that contains the addresses of all Services except the evaluated
-   * one.
+   * one. The table is cached, so consecutive calls with the same `pools` share one instance.
    */
   async buildAllocationTable({
     pools,

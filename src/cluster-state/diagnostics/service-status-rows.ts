@@ -39,7 +39,10 @@ const INTENDED_STATES = new Map<FindingCode, ServiceStatusRow['state']>([
   ['advertisedExternally', 'AdvertisedExternally'],
 ])
 
-/** Builds a status row for every Service of type LoadBalancer. */
+/**
+ * Builds a status row for every Service of type LoadBalancer. If the controller's load balancer classes are unknown,
+ * only the Services that it has written to get a row.
+ */
 export function buildServiceRows(view: ClusterView, announcers: AnnouncersByService): readonly ServiceStatusRow[] {
   const areClassesKnown = view.unreadable?.LoadBalancerClasses === undefined
   return [...view.services.values()].flatMap((entry) => {

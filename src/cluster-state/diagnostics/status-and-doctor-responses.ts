@@ -91,7 +91,8 @@ async function collectFindings(sources: StatusSources) {
     if (extended) snapshot = extended
   }
 
-  // A feature may have direct evidence that outranks the controller's check of the Pods.
+  // The problems of the Pods are added only now, because a feature may have corrected `backends`. For example, the data
+  // path probe discounts a refused connection that a NetworkPolicy may have caused.
   const { backends } = snapshot
   const services = snapshot.overview.services.map((row) => addBackendFindings(row, backends, view))
   snapshot = { ...snapshot, overview: { ...snapshot.overview, services } }

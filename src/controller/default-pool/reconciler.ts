@@ -117,7 +117,10 @@ class DefaultPoolReconciler {
     return CHECK_INTERVAL_MS
   }
 
-  /** Returns the error of a failed write, or null. */
+  /**
+   * Sends the write, and returns its error or null on success. A write to the pool also saves the pool's former ranges
+   * in `#previous`.
+   */
   async #write(write: DefaultPoolWrite, signal: AbortSignal): Promise<KubeError | null> {
     const { api, view, clock, log } = this.#options
     const { namespace } = view.configuration

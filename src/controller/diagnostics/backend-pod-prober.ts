@@ -297,7 +297,8 @@ function probeTcpPort(host: string, port: number): Promise<ConnectResult> {
     }
 
     socket.on('connect', () => finish('open'))
-    // After a stall of this process, timers fire before the event loop reads an answer that came in time.
+    // After a stall of this process, the timeout fires before the event loop reads an answer that came in time.
+    // `setImmediate` lets the event loop read that answer first.
     socket.on('timeout', () => setImmediate(finish, 'timeout'))
     socket.on('error', ({ code }: NodeJS.ErrnoException) => finish(code === 'ECONNREFUSED' ? 'refused' : 'timeout'))
   })

@@ -45,7 +45,7 @@ export async function publishReports(options: ReportPublisherOptions, signal: Ab
     const lookups = await runReportLookups(options, { refresh: true })
     const roundStartMs = clock.monotonicMs()
 
-    let hasFailed = hasFailedLookup(lookups)
+    let hasFailed = shouldRepeatLookupsSoon(lookups)
     let isWritable = true
     while (!signal.aborted) {
       const roundMs = hasFailed ? retryDelayMs : REPORT_INTERVAL_MS
@@ -68,7 +68,7 @@ export async function publishReports(options: ReportPublisherOptions, signal: Ab
  * Returns whether the lookups should be repeated soon: one of them has failed, or has found that the admission policy
  * is not enforced, that the speakers lack a permission, or that the webhooks are unreachable.
  */
-function hasFailedLookup({
+function shouldRepeatLookupsSoon({
   kubeProxy,
   obsoleteKinds,
   webhookError,
@@ -99,7 +99,10 @@ class ReportWriter {
     })
   }
 
-  /** Returns false if the API server did not accept the write. */
+  /**
+   * Publishes the report if this replica is the leader and an input has changed. Returns false only if a write was
+   * attempted and failed.
+   */
   async writeIfChanged(lookups: ReportLookups): Promise<boolean> {
     const { view, certificate, mayWrite } = this.#options
     const controlPlane = await view.readControlPlane?.(CONTROL_PLANE_INTERVAL_MS)
@@ -118,6 +121,8 @@ class ReportWriter {
     }
 
     this.#errorLog.reset()
+
+    // `publish` skips the write if this replica is no longer the leader.
     if (this.#publisher.stored === text) this.#writtenInputs = inputs
     return true
   }

@@ -69,7 +69,10 @@ export class CompetingControllerGuard {
     return (this.#states.get(key)?.timer ?? null) !== null
   }
 
-  /** Records that another writer has replaced the addresses that this controller wrote. */
+  /**
+   * Records that another writer has replaced the addresses that this controller wrote. After MAX_OVERWRITES, it yields
+   * the Service, and schedules a report of the conflict and a later retry.
+   */
   onOverwritten(key: string, service: KubeObject): void {
     if (this.isYielded(key)) return
 
@@ -122,6 +125,10 @@ export class CompetingControllerGuard {
     writeCondition(key, { status: 'False', reason: OTHER_LOAD_BALANCER_REASON, message })
   }
 
+  /**
+   * Returns the name of the competing controller, or '' if it is unknown. Thousands of Services may be yielded at once,
+   * so the name found for one Service is reused for all others for DEBOUNCE_MS.
+   */
   #findWriter(service: KubeObject): Promise<string> {
     const { clock, findWriter } = this.#options
     const nowMs = clock.monotonicMs()

@@ -260,7 +260,7 @@ export class AnnouncedConditionReconciler {
   async #reconcile(key: string): Promise<void> {
     const { clock, write } = this.#options
     const wasUnannounced = this.#unannounced.has(key)
-    const condition = await this.#computeConditionUpdate(key)
+    const condition = await this.#reevaluateCondition(key)
     if (!condition) return
 
     // Concurrent workers keep to the rate limit by each reserving a time one interval after the latest reserved one.
@@ -273,7 +273,8 @@ export class AnnouncedConditionReconciler {
     // During the lookup and the wait, the Service may have been deleted or announced, or the term may have ended.
     const tracked = this.#services.get(key)
     const hasAnnouncementChanged = wasUnannounced !== this.#unannounced.has(key)
-    if (!tracked || !this.#hasSynced || hasAnnouncementChanged) return
+    const hasTermEnded = !this.#hasSynced // `stopLeading` resets this flag.
+    if (!tracked || hasTermEnded || hasAnnouncementChanged) return
 
     tracked.lastWritten = condition
     write(key, condition)
@@ -287,10 +288,12 @@ export class AnnouncedConditionReconciler {
   }
 
   /**
-   * Returns the Announced condition to write for the Service, or null if the current one is correct or no reason is
-   * known.
+   * Returns the Announced condition to write for the Service. Returns null if the current one is correct, no reason is
+   * known, the grace period is running, or the speakers' status objects have not been listed yet.
+   *
+   * Also records since when no reason has been known, and restarts the grace period if the workload is scaling up.
    */
-  async #computeConditionUpdate(key: string): Promise<ServiceCondition | null> {
+  async #reevaluateCondition(key: string): Promise<ServiceCondition | null> {
     const { clock, diagnose } = this.#options
     const unannounced = this.#unannounced.get(key)
     const lastWritten = this.#services.get(key)?.lastWritten

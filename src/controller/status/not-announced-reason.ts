@@ -112,26 +112,25 @@ async function checkLiveSpeakers(service: Service, deps: DiagnosisDeps): Promise
 /** Returns a reason if the Service is not announced because BGP sessions are down. */
 async function checkBgpSessions(
   service: Service,
-  { api, sessions, clusterState }: DiagnosisDeps,
+  { api, sessions: downSessions, clusterState }: DiagnosisDeps,
 ): Promise<NotAnnouncedStatus | null> {
-  const downSessions = sessions.all
-  if (downSessions.length === 0) return null
+  if (downSessions.all.length === 0) return null
 
   // First assume the best case, an endpoint on every node. A reason found then holds for any endpoints.
-  const state = { ...clusterState, sessionsDown: downSessions }
+  const state = { ...clusterState, sessionsDown: downSessions.all }
   const reasonInBestCase = checkSessionsEstablished(service, assumeEndpointsOn(clusterState.speakers), state)
   if (reasonInBestCase) return reasonInBestCase
 
   // With policy Local, the sessions may be down on exactly the nodes that have endpoints. Only the real endpoints can
   // show this. Fetching them makes the API server scan all EndpointSlices, so they are fetched only if all status
   // objects of the Service are inactive.
-  if (service.externalTrafficPolicy !== 'Local' || !sessions.hasOnlyInactiveStatuses) return null
+  if (service.externalTrafficPolicy !== 'Local' || !downSessions.hasOnlyInactiveStatuses) return null
   return checkSessionsEstablished(service, await fetchServiceEndpoints(api, service), state)
 }
 
 /**
- * Adds the configuration error to a Service's "no advertisement" or "no BGPPeer" reason, if that error may be keeping the
- * missing object from taking effect.
+ * Adds the configuration error to a Service's "no advertisement" or "no BGPPeer" reason, if that error may be keeping
+ * the missing object from taking effect.
  */
 export function attributeToConfigError(
   diagnosis: NotAnnouncedStatus | null,

@@ -49,7 +49,7 @@ export class RunningSpeakerCache {
       query: {},
       transform(pod) {
         if (pod.spec?.nodeName && isSpeakerPod(pod) && isSpeakerContainerRunning(pod)) nodes.add(pod.spec.nodeName)
-        return null
+        return null // The list keeps no Pod in memory.
       },
     })
 

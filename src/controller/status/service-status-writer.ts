@@ -112,8 +112,8 @@ export class ServiceStatusWriter {
     const { base, desired } = queued
     const isLatestWrite = entry.pending === queued
 
-    // If the watch has replaced the cached Service since the write was built, the cache is newer than the write. That
-    // does not hold for a Service from a manifest file, which has no resourceVersion and may have been read earlier.
+    // The cache lacks this write if it still holds the Service on which the write was based. A Service from a manifest
+    // file has no resourceVersion and may have been read before the write, so the write is always applied to it.
     const isFromFile = base.metadata.resourceVersion === undefined
     const isCacheBehind = entry.object === base || isFromFile
     if (isCacheBehind) {
@@ -125,7 +125,9 @@ export class ServiceStatusWriter {
     if (isLatestWrite) {
       entry.pending = null
       entry.previousPending = null
-      entry.isWritten = desired.isExternallyManaged !== true
+
+      const hasWrittenAddresses = !desired.isExternallyManaged
+      entry.isWritten = hasWrittenAddresses
     } else if (entry.pending && isStale(entry.pending, entry.object)) {
       // The later write is based on an older resourceVersion, and would fail with a conflict.
       this.#enqueue(entry, entry.pending.desired)

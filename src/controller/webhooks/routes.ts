@@ -161,7 +161,7 @@ type ReviewRecord = Readonly<{ rule: AdmissionRule; request: AdmissionRequest; d
 function logDecision(log: Log, { rule, request, decision }: ReviewRecord): void {
   const { object, oldObject, operation } = request
   const { name = '', namespace = '' } = (object ?? oldObject)?.metadata ?? {}
-  // The webhook probe runs every 10 s while the UI is open.
+  // The webhook probe is not logged at all, because it runs every 10 s while the UI is open.
   if (name === WEBHOOK_PROBE_OBJECT_NAME && rule.resource.kind === 'Community') return
 
   const fields = { object: `${rule.resource.kind}/${namespace}/${name}`, details: { operation } }

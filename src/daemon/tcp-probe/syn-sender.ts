@@ -69,7 +69,10 @@ export class SynSender {
     this.#options = options
   }
 
-  /** Sends a SYN and resolves to its reply within a second. The result is `notSent` if no socket could be opened. */
+  /**
+   * Sends a SYN and resolves to its reply, or to `timeout`, within a second. The result is `notSent` if no socket could
+   * be opened, or if the socket was closed during the wait.
+   */
   async send(request: SynRequest): Promise<SynResult> {
     const { link, source, mac, ip, port, ttl } = request
     const opened = this.#openSockets(request)
@@ -140,7 +143,10 @@ export class SynSender {
     return null
   }
 
-  /** Reads frames until `awaited` has its reply, and records the replies to other probes that come before it. */
+  /**
+   * Reads the queued frames, and stops early once `awaited` has its reply. Records the reply to any pending probe, and
+   * answers a SYN-ACK with an RST.
+   */
   #readReplies(socket: TcpSynSocket, awaited: PendingSyn): void {
     for (let count = 0; count < MAX_FRAMES_PER_READ && !awaited.result; count++) {
       const received = socket.receive()

@@ -103,7 +103,8 @@ type ProbeContext = Readonly<{
  * Sends a SYN at every interval, without waiting for the earlier replies. Like a client, it follows a failover: it uses
  * the MAC address of the latest ARP reply, and asks again after ARP_RETRY_MS without an accepted SYN.
  *
- * Returns the attempts in the order of sending. A SYN that could not be sent does not count as an attempt.
+ * Returns the attempts in the order of sending. A SYN that could not be sent does not count as an attempt. Throws an
+ * OperationalError if the signal aborts, or if too few SYNs could be sent.
  */
 async function sendSynProbes(
   { arp, sender, nextHop, source, bypassesTc }: ProbeContext,
@@ -122,6 +123,7 @@ async function sendSynProbes(
       ip,
       port,
       bypassesTc,
+      // This TTL keeps load balancing from forwarding the SYN back to this node.
       ...(isNode && { ttl: UNBALANCED_TTL }),
     })
     if (type === 'synAck') arpDueMs = Math.max(arpDueMs, atMs + ARP_RETRY_MS)

@@ -40,12 +40,12 @@ function checkAggregates({ overview, lintContext, localServices, mayBgpBeSampled
     return { notApplicable: reason, notChecked: ['Aggregate routes are not checked in a cluster of this size.'] }
   }
 
-  // A speaker that has just started has reported only some of its routes.
-  const settling = new Set(overview.nodes.flatMap(({ name, maintenance }) => (maintenance ? name : [])))
+  // Nodes in maintenance are ignored, because a speaker that has just started has reported only some of its routes.
+  const inMaintenance = new Set(overview.nodes.flatMap(({ name, maintenance }) => (maintenance ? name : [])))
   const services = overview.services.map(({ service, pool, addresses, announcers }) => {
     const nodes = (announcers ?? []).flatMap(({ node, protocol }) => (protocol === 'bgp' ? node : []))
     const isLocal = localServices.has(service)
-    return { service, pool, addresses, isLocal, nodes: nodes.filter((node) => !settling.has(node)) }
+    return { service, pool, addresses, isLocal, nodes: nodes.filter((node) => !inMaintenance.has(node)) }
   })
 
   const findings = findAggregatedLocalServices(services, lintContext.draft.model)

@@ -70,7 +70,10 @@ function checkConfiguration(snapshot: ClusterSnapshot): CheckOutcome {
   return summarizeObjects([...findings, ...rejections])
 }
 
-/** Returns an error that only one speaker sees, because that speaker has another version or cannot use a file. */
+/**
+ * Returns a finding if a speaker rejects the configuration, as it may if it has another version or cannot use a file.
+ * A recent rejection is only a note. Returns null if the speaker accepts the configuration or has an access problem.
+ */
 function findRejection(state: ConfigurationState, nowMs: number): Finding | null {
   const hasAccessProblem = ACCESS_PROBLEM_CODES.some((code) => hasFinding(state, code))
   if (!state.isInvalid || hasAccessProblem) return null

@@ -24,7 +24,7 @@ const CLEANUP_TIMEOUT_MS = 600_000
 /** Returns a finding for each leftover finalizer and condition, and for each node that has a Service's address. */
 export function findLeftovers(snapshot: ClusterSnapshot): readonly Finding[] {
   const { overview, serviceObjects = [], nowMs } = snapshot
-  // Without a pool or an error code, the controller has not taken the Service over.
+  // The controller has taken a Service over once the Service has a pool or an error code.
   const rows = overview.services.filter(({ pool, code }) => {
     const isTakenOver = Boolean(code ?? pool)
     return isTakenOver && code !== OTHER_LOAD_BALANCER_REASON
@@ -42,6 +42,7 @@ export function findLeftovers(snapshot: ClusterSnapshot): readonly Finding[] {
   return [...findFinalizers([...ours, ...stuck]), ...findCiliumConditions(ours), ...findInterfaceAddresses(snapshot)]
 }
 
+/** Returns a finding for each finalizer. The cache keeps only those finalizers that other load balancers have set. */
 function findFinalizers(services: readonly KubeObject[]): readonly Finding[] {
   const finalizers = new Set(services.flatMap(({ metadata }) => metadata.finalizers ?? []))
 
@@ -78,7 +79,10 @@ function findCiliumConditions(services: readonly KubeObject[]): readonly Finding
   })
 }
 
-/** Builds the commands that apply a strategic merge patch to Services, starting with those that are being deleted. */
+/**
+ * Builds the commands that apply a strategic merge patch to the first MAX_PATCHED_SERVICES Services. The Services that
+ * are being deleted come first. `concerns` lists all Services.
+ */
 function buildPatchFix(
   services: readonly KubeObject[],
   { patch, flags = [] }: Readonly<{ patch: object; flags?: readonly string[] }>,
@@ -117,11 +121,12 @@ function findInterfaceAddresses(snapshot: ClusterSnapshot): readonly Finding[] {
     const ip = parseIp(address)
     if (!ip || !poolIndex.find(ip) || nodeAddresses.has(address)) return false
 
+    const areNetworksUnknown = networks.length === 0
+    if (areNetworksUnknown || networks.some((network) => isIpInCidrPrefix(network, ip))) return true
+
     // An address outside the nodes' networks may be a floating address, which a hosting provider routes to one node at
-    // a time. All nodes have such an address on purpose, so it is a leftover only if a single node has it.
-    const isOutsideNodeNetworks = networks.length > 0 && !networks.some((network) => isIpInCidrPrefix(network, ip))
-    const isOnOnlyOneNode = states.length > 1 && holders.get(address)?.length === 1
-    return !isOutsideNodeNetworks || isOnOnlyOneNode
+    // a time. All nodes have such an address on purpose, so it is a leftover only if just one of several nodes has it.
+    return states.length > 1 && holders.get(address)?.length === 1
   }
 
   return states.flatMap((state): readonly Finding[] => {

@@ -91,7 +91,7 @@ function checkSpeakerPods(snapshot: ClusterSnapshot): CheckOutcome {
   return { findings, summary: `${pods.filter(({ isReady }) => isReady).length} of ${pods.length} ready` }
 }
 
-/** Checks that the Pods of a Deployment exist and are ready. `workload` is undefined if it is unknown. */
+/** Checks that the Pods of a Deployment exist and are ready. Without a `workload`, missing Pods go unnoticed. */
 export function checkControllerPods(
   snapshot: ClusterSnapshot,
   component: 'controller' | 'fleet',

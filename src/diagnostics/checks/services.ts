@@ -165,8 +165,8 @@ function addExternalPools(outcome: CheckOutcome, { overview: { services } }: Clu
 
 /** Reports the Services that have lacked a status object for longer than a failover or a write backlog explains. */
 function findUnconfirmed({ overview: { services, nodes }, unconfirmedServices }: ClusterSnapshot): readonly Finding[] {
-  // Each new speaker Pod writes its status objects again, and MetalLB's speakers may write none until they are
-  // replaced.
+  // Status objects may be missing during a rollout, because each new speaker Pod has to write them again. In a
+  // migration from MetalLB, the old speakers may write none at all.
   if (nodes.some(({ maintenance }) => maintenance === 'restarting')) return []
 
   const overdue = new Set(unconfirmedServices)
@@ -193,7 +193,7 @@ function checkTargetPorts({ backends }: ClusterSnapshot<'ControllerReport'>): Ch
   if (findings.length > 0) return summarizeServices(findings)
   if (probes.length === 0) return { notApplicable: 'no Pod was probed' }
 
-  // A NetworkPolicy may drop or reject the controller's probe, so the other results prove nothing.
+  // Only an open port is conclusive, because a NetworkPolicy may drop or reject the controller's probe.
   const open = probes.filter(({ result }) => result === 'open').length
   if (open > 0) return { findings, summary: `${open} of ${probes.length} probed accept connections` }
 

@@ -14,7 +14,8 @@ import { buildLintWarning, type LintContext, listMetallbObjects } from './lint-c
 type PoolSelection = Pick<L2AdvertisementSpec, 'ipAddressPools' | 'ipAddressPoolSelectors'>
 
 /**
- * Yields warnings about advertisements without a pool, ordered by kind and name, followed by warnings about BGP peers.
+ * Yields warnings about advertisements without a pool, ordered by kind and name. Warnings about BGP peers and about
+ * ineffective restrictions follow.
  */
 export function* lintAdvertisements(context: LintContext): Generator<Problem> {
   const { l2, bgp } = context.draft
@@ -31,13 +32,15 @@ export function* lintAdvertisements(context: LintContext): Generator<Problem> {
 }
 
 /**
- * Yields a warning for an advertisement that matches no pool. Unknown pool names are skipped because they were reported
- * when the configuration was loaded.
+ * Yields a warning that says why an advertisement matches no pool. The caller has checked that it matches none. Unknown
+ * pool names get no warning here, because they were reported when the configuration was loaded.
  */
 function* warnNoPool(object: KubeObject, { draft, invalidKinds }: LintContext): Generator<Problem> {
   if (invalidKinds.has('IPAddressPool')) return
 
   const { ipAddressPools = [], ipAddressPoolSelectors = [] } = (object.spec ?? {}) as PoolSelection
+  const selectsAllPools = ipAddressPools.length === 0 && ipAddressPoolSelectors.length === 0
+
   const code = 'advertisesNoPool'
   if (ipAddressPoolSelectors.length > 0) {
     const pools = draft.model.pools.map(({ name }) => name)
@@ -47,7 +50,7 @@ function* warnNoPool(object: KubeObject, { draft, invalidKinds }: LintContext): 
         : `Correct the selectors, or add the labels to one of the existing pools: ${formatList(pools)}.`
     const message = `No IPAddressPool has these labels, so nothing is advertised. ${hint}`
     yield buildLintWarning(object, { field: 'spec.ipAddressPoolSelectors', code, message })
-  } else if (ipAddressPools.length === 0) {
+  } else if (selectsAllPools) {
     const message = 'There is no IPAddressPool, so this advertisement announces nothing. Create a pool.'
     yield buildLintWarning(object, { field: 'metadata.name', code, message })
   }
@@ -95,8 +98,8 @@ function findReachedPeers(advertisement: BgpAdvertisement, { draft: { model } }:
 }
 
 /**
- * Yields a warning for a BGPAdvertisement whose peers are all on other nodes, or if no BGPPeer exists. Unknown names
- * and invalid peers were already reported.
+ * Yields a warning that says why a BGPAdvertisement reaches no peer: either no BGPPeer exists, or its peers are all on
+ * other nodes. The caller has checked that it reaches none. Unknown names and invalid peers were already reported.
  */
 function* warnNoPeer(object: KubeObject, context: LintContext): Generator<Problem> {
   const { peers = [] } = (object.spec ?? {}) as BGPAdvertisementSpec

@@ -116,9 +116,14 @@ function addsAttributes({ spec }: Advertisement, { spec: other }: Advertisement)
   return ATTRIBUTES.some((field) => spec[field] !== undefined && !isDeepStrictEqual(spec[field], other[field]))
 }
 
-/** Compares what a field selects. Without Nodes, node selectors are compared as they are written. */
+/**
+ * Compares what a field selects in two advertisements. Node selectors are compared by the Nodes that they select. Other
+ * fields are compared as they are written, and so are node selectors if the input contains no Node.
+ */
 function compare(field: (typeof RESTRICTIONS)[number][0], narrow: Advertisement, wide: Advertisement): Comparison {
-  if (field === 'nodeSelectors' && narrow.nodes.size > 0) return compareSets(narrow.nodes, wide.nodes)
+  // If the input contains Nodes, the advertisements that select none of them have already been left out.
+  const hasNodes = narrow.nodes.size > 0
+  if (field === 'nodeSelectors' && hasNodes) return compareSets(narrow.nodes, wide.nodes)
 
   const readEntries = ({ spec }: Advertisement) => new Set(spec[field].map((entry) => JSON.stringify(entry)))
   const narrowEntries = readEntries(narrow)

@@ -46,14 +46,14 @@ const MAX_SUGGESTED_RANGES = 12
  */
 export function* lintPoolOverlaps(
   object: KubeObject,
-  { taken, networks, answered = [] }: InfrastructureAddresses,
+  { taken, networks, answered: answeredByOtherHosts = [] }: InfrastructureAddresses,
   pool: Pool = parsePoolAlone(object),
 ): Generator<Problem> {
   for (const block of pool.blocks) {
     const field = getAddressFieldPath(block, object)
     const inside = findUsedAddresses(block, pool, taken)
     if (inside.length > 0) {
-      const addressesToAvoid = findUsedAddresses(block, pool, [...taken, ...answered])
+      const addressesToAvoid = findUsedAddresses(block, pool, [...taken, ...answeredByOtherHosts])
       const message = formatOverlapMessage(block, inside, addressesToAvoid)
       yield buildLintWarning(object, { field, code: 'poolOverlapsNode', message })
     }
@@ -139,8 +139,8 @@ function formatOverlapMessage(
   const details = formatList([...machines, ...networks].map(describeExcludedAddress))
   const problem = `${quoteUserString(text)} contains addresses that are already in use: ${details}.`
 
-  // The usual message says that a Service gets a used address only on request. That sentence is omitted if all
-  // addresses are in use, because such a pool may assign them automatically (ipam/infrastructure-addresses.ts).
+  // If all of its addresses are in use, a pool may assign them automatically (ipam/infrastructure-addresses.ts). The
+  // message then must not claim that a Service gets them only on request.
   const ranges = splitRangeAround(range, addressesToAvoid)
   if (ranges.length === 0) return `${problem} Choose other addresses.`
 

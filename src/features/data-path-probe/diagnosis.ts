@@ -222,7 +222,8 @@ function buildServiceFinding(
   const causes =
     describePolicyCause(verdict, facts) ?? describeServiceCauses(first, { nodes, isIsolated, successes }, facts)
 
-  // A host firewall sees the source of a probe before kube-proxy masquerades it.
+  // A host firewall may drop the probes and still admit the clients, because it sees each source address before
+  // kube-proxy masquerades it.
   const isAlwaysLost = isIsolated && outcome !== 'intermittent'
   const mayBeFirewall = isAlwaysLost && !verdict?.policy && !facts.hasSilentPods(service)
 

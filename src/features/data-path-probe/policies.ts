@@ -111,7 +111,7 @@ function matchPodSelector(selector: Json<V1LabelSelector> | undefined, labels: L
 function matchPort(ports: readonly Json<V1NetworkPolicyPort>[], targetPort: number | string): Match {
   const tcp = ports.filter(({ protocol }) => (protocol || 'TCP') === 'TCP')
   const matches = ({ port, endPort }: Json<V1NetworkPolicyPort>) => {
-    // An entry without a port applies to all ports.
+    // An entry without a port applies to all ports, so it is treated as if it named `targetPort`.
     const firstPort = port === undefined ? targetPort : port
     if (typeof firstPort !== 'number' || typeof targetPort !== 'number') return firstPort === targetPort
 

@@ -123,7 +123,8 @@ function countResults(node: string, results: readonly DataPathResult[]): DataPat
   for (const { outcome, probedAtMs } of results) {
     if (outcome === 'ok') {
       counts.ok++
-      counts.oldestProbeAtMs = Math.min(counts.oldestProbeAtMs || probedAtMs, probedAtMs)
+      const isOldest = counts.oldestProbeAtMs === 0 || probedAtMs < counts.oldestProbeAtMs
+      if (isOldest) counts.oldestProbeAtMs = probedAtMs
     } else if (outcome === 'pending') {
       counts.pending++
     } else if (isDataPathFailure(outcome)) {
@@ -203,7 +204,7 @@ export function parseDataPathReport(state: ConfigurationState): DataPathReport {
   // The report has the times of the speaker's clock, which may be wrong. All of them are shifted by the difference
   // between the API server's time of the write and the speaker's. A time of 0 means that there is none, and stays 0.
   const updatedAtMs = updateTime && readServerTimeMs(state, 'updateTime', updateTime)
-  const toServerTime = (atMs: number) => atMs && atMs + updatedAtMs - updateTime
+  const toServerTime = (atMs: number) => (atMs === 0 ? 0 : atMs + updatedAtMs - updateTime)
 
   return {
     updatedAtMs,

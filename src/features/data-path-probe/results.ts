@@ -69,11 +69,12 @@ export function collectDataPathResults(
     const report = reportByNode.get(from)
     const { results: published, nodes: counts } = report && !isStale(report) ? report : { results: [], nodes: [] }
 
-    // The result of an on-demand probe replaces the published result for the same target. A Map keeps the order of
-    // insertion, so the targets that the report does not list come last.
+    // The result of an on-demand probe replaces the published result for the same target.
     const fresh = onDemand?.results.get(from) ?? []
     const byTarget = new Map([...published, ...fresh].map((result) => [getDataPathTargetKey(result), result]))
     const merged = [...byTarget.values()]
+
+    // A Map keeps the order of insertion, so the targets that only an on-demand probe has covered come last.
     const onlyFresh = merged.slice(published.length)
 
     // The counts of a report include its listed results, which must not be counted twice.
@@ -182,14 +183,17 @@ function createAnnouncerFilter({ services, mayBgpBeSampled }: Cluster): (result:
     const row = rows.get(service)
     if (!row?.addresses.includes(address) || address === row.unannouncedAddress) return false
 
-    const isAnyNode = protocol === 'bgp' && mayBgpBeSampled
-    return listProbedNodes(row).some((probed) => probed.protocol === protocol && (isAnyNode || probed.node === node))
+    // In a large cluster, the row may list only one of the BGP announcers, so a result through any node is accepted.
+    const announcers = listProbedNodes(row)
+    if (protocol === 'bgp' && mayBgpBeSampled) return announcers.some((announcer) => announcer.protocol === 'bgp')
+    return announcers.some((announcer) => announcer.protocol === protocol && announcer.node === node)
   }
 }
 
 /**
  * Subtracts the given results from the counts. A result of an on-demand probe is newer than the counts, which may still
- * include its target as pending. Such a result is subtracted from the pending count.
+ * include its target as pending. Such a result is subtracted from the pending count. Closed ports are skipped, because
+ * the counts never include them.
  */
 function subtractListed(
   nodes: readonly DataPathNodeCounts[],

@@ -46,6 +46,7 @@ export function assignBucketOwners(weights: ReadonlyMap<string, number>): readon
  *
  * A packet of an unknown flow searches the nodes in the order of their scores for its bucket. `first` is where that
  * search starts, `next` is the node that follows `self` in it, and `owner` gets the packet if no node knows the flow.
+ * `first` and `owner` are undefined if they would be `self`.
  *
  * The order of a search ignores the weights, so that nodes which disagree about the weights still find every flow. A
  * node that cannot forward comes last, so that its own connections are found and no other connections depend on it.
@@ -66,6 +67,7 @@ export function planBuckets(
     const visited = byScore.slice(0, MAX_NODES_PER_FORWARDED_PACKET)
     const order = [...visited.filter(({ node }) => node.canForward), ...visited.filter(({ node }) => !node.canForward)]
 
+    // The successor is the forwarding node with the next higher score, or else the first node that cannot forward.
     const ownScore = ownScores[bucket] ?? 0
     const successor = order.find(({ node, score }) => !node.canForward || score > ownScore)
     const ownerNode = searched.find(({ name }) => name === owner)

@@ -20,7 +20,9 @@ export const FORWARDING_DIAGNOSTICS: DiagnosticsFeature = {
   },
   explainLayer2Node(state) {
     const obstacle = findNodeObstacle(state)
-    if (!obstacle && state.status.forwardedConnections === undefined) return []
+    const isForwarding = state.status.forwardedConnections !== undefined
+    const isForwardingStateKnown = isForwarding || obstacle !== null
+    if (!isForwardingStateKnown) return []
 
     const lines = obstacle
       ? [

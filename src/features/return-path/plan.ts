@@ -133,6 +133,8 @@ export function chooseReturnPathMethod(
   // Clients in another network of the node may come through the gateway too, and would get their replies directly.
   const otherNetworks = listAttachedNetworks(links.filter(({ name }) => name !== link.name))
   const isOnlyPath = isDefaultGateway && !otherNetworks.some(({ family }) => family === gateway.family)
+
+  // With a BGP pool, the same goes for the clients on the gateway's own link.
   if (isOnlyPath && !hasBgpPool) return null
 
   // A strict reverse-path filter drops a request if the route back to its client leads through another interface.

@@ -142,8 +142,8 @@ class DirectoryStore implements ObjectSource, StatusAndEventSink {
     const manifest = this.#delivered.get(key)?.manifest
     const isWritten = this.#statuses.write(write, manifest)
 
-    // No event is emitted, because the listener made this write itself.
-    if (manifest) this.#deliver(key, manifest)
+    // The listener made this write itself. Recording the result as delivered keeps the next sync from reporting it.
+    if (manifest) this.#recordDelivered(key, manifest)
     return { type: isWritten ? 'written' : 'gone' }
   }
 
@@ -186,7 +186,7 @@ class DirectoryStore implements ObjectSource, StatusAndEventSink {
     yield* this.#statuses.refresh()
     this.#statusWatcher.sweep()
 
-    const changes = yield* this.#computeChanges()
+    const changes = yield* this.#takeChanges()
     this.#publish(changes)
   }
 
@@ -203,10 +203,10 @@ class DirectoryStore implements ObjectSource, StatusAndEventSink {
   }
 
   /**
-   * Returns the events that bring the listener up to date with the current objects. Yields at points where it may be
-   * interrupted.
+   * Returns the events that bring the listener up to date with the current objects, and records those objects as
+   * delivered. Yields at points where it may be interrupted.
    */
-  *#computeChanges(): Generator<void, ObjectWatchEvent[]> {
+  *#takeChanges(): Generator<void, ObjectWatchEvent[]> {
     const retentionRecords = this.#statuses
       .listRetentionRecords()
       .map((object) => ({ key: getObjectKey(object), object }))
@@ -223,7 +223,7 @@ class DirectoryStore implements ObjectSource, StatusAndEventSink {
     for (const { key, object } of entries) {
       // An object that became invalid keeps its last valid version.
       const manifest = object ?? this.#delivered.get(key)?.manifest
-      const changed = manifest && this.#deliver(key, manifest)
+      const changed = manifest && this.#recordDelivered(key, manifest)
       if (changed) events.push({ type: 'applied', object: changed })
       yield
     }
@@ -234,7 +234,7 @@ class DirectoryStore implements ObjectSource, StatusAndEventSink {
    * Merges a manifest with its written status and records the result as delivered. Returns the result, or null if it
    * equals the object that was delivered before.
    */
-  #deliver(key: string, manifest: KubeObject): KubeObject | null {
+  #recordDelivered(key: string, manifest: KubeObject): KubeObject | null {
     const before = this.#delivered.get(key)
     const written = this.#statuses.getStatus(manifest)
     if (before?.manifest === manifest && before.written === written) return null
@@ -244,7 +244,10 @@ class DirectoryStore implements ObjectSource, StatusAndEventSink {
     return isDeepStrictEqual(before?.object, object) ? null : object
   }
 
-  /** Passes the problems to the listener if they have changed, and then the events. The first call always passes events. */
+  /**
+   * Passes the problems to the listener if they have changed, and then the events. The first call passes the events
+   * even if there are none. Before that, the controller removes the status files of deleted objects.
+   */
   #publish(changes: readonly ObjectWatchEvent[]): void {
     const isController = this.#options.role === 'controller'
     if (isController) this.#removeStaleStatuses(changes)

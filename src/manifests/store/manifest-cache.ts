@@ -47,7 +47,7 @@ export class ManifestCache {
 
   /** Reloads the files that have changed on disk. */
   *refresh(): Generator<void> {
-    const paths = yield* this.#list()
+    const paths = yield* this.#scanAndWatch()
 
     let isChanged = false
     for (const path of this.#files.keys()) {
@@ -75,7 +75,11 @@ export class ManifestCache {
     return this.#readErrors.keys().some((errorPath) => path === errorPath || path.startsWith(errorPath + sep))
   }
 
-  *#list(): Generator<void, ReadonlySet<string>> {
+  /**
+   * Returns the paths of all manifest files, and watches each directory on the way. The errors of this walk replace
+   * those in `#readErrors`.
+   */
+  *#scanAndWatch(): Generator<void, ReadonlySet<string>> {
     const { root, watcher } = this.#options
     const paths = new Set<string>()
     this.#readErrors.clear()

@@ -82,8 +82,8 @@ export class StatusOverlay {
   }
 
   /**
-   * Reads the AddressReservation statuses that a previous controller wrote, as objects without a spec. Unreadable files
-   * are skipped.
+   * Reads the AddressReservation statuses that a previous controller wrote, as objects without a spec. A file is
+   * skipped if it is unreadable, has no status, or holds an object whose name does not match the path.
    */
   readStoredReservations(): readonly KubeObject[] {
     return this.#files.list(getKindDirectory(RESERVATION_KIND)).flatMap((path) => {
@@ -92,7 +92,8 @@ export class StatusOverlay {
       const object: Pick<KubeObject, 'status'> = asRecord(content)
       const { namespace, name } = getUnvalidatedRef(object)
       const { status } = object
-      if (getStatusFilePath({ kind: RESERVATION_KIND, namespace, name }) !== path || !isRecord(status)) return []
+      const expectedPath = getStatusFilePath({ kind: RESERVATION_KIND, namespace, name })
+      if (path !== expectedPath || !isRecord(status)) return []
 
       return {
         apiVersion: RESERVATION_API_VERSION,
@@ -212,6 +213,7 @@ export function applyStatusOverlay(manifest: KubeObject, written: WrittenStatus 
   if (!written) return manifest
 
   const annotations = { ...manifest.metadata.annotations, ...written.annotations }
+  // The controller writes null to hide an annotation of the manifest.
   const kept = Object.entries(annotations).filter((entry): entry is [string, string] => entry[1] !== null)
   return {
     ...manifest,

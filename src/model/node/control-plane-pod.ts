@@ -32,8 +32,8 @@ export function hasControlPlaneLabel(object: AnyObject): boolean {
 }
 
 /**
- * Parses a Pod in kube-system or in `ownNamespace`. Returns null for any other object, for a Pod in a tenant's
- * namespace, and if --address is no literal IP address.
+ * Parses the Pod of a control-plane speaker. Such a Pod is in kube-system or in `ownNamespace`, has the control-plane
+ * label and runs the control-plane command. Returns null for any other object, or if --address is not an IP address.
  */
 export function parseControlPlanePod(object: KubeObject, ownNamespace: string): ControlPlanePod | null {
   const { kind, metadata } = object

@@ -99,10 +99,14 @@ export function readCiliumSharing(service: Annotated): CiliumSharing | null {
   const sharingKey = readAnnotation(service, CILIUM_SHARING_KEY_ANNOTATIONS)
   if (!sharingKey) return null
 
-  // Cut the list after the last complete entry within the limit. The added comma completes the final entry.
-  const list = `${readAnnotation(service, CILIUM_CROSS_NAMESPACE_ANNOTATIONS)?.value ?? ''},`
-  const lastComma = list.lastIndexOf(',', MAX_NAMESPACE_LIST_CHARS)
-  const namespaces = splitList(list.slice(0, lastComma + 1))
+  let list = readAnnotation(service, CILIUM_CROSS_NAMESPACE_ANNOTATIONS)?.value ?? ''
+  if (list.length > MAX_NAMESPACE_LIST_CHARS) {
+    // Cut at a comma, because a partial name could be the name of another namespace.
+    const lastCommaWithinLimit = list.lastIndexOf(',', MAX_NAMESPACE_LIST_CHARS)
+    list = list.slice(0, lastCommaWithinLimit + 1)
+  }
+
+  const namespaces = splitList(list)
   return { ...sharingKey, namespaces: namespaces.includes('*') ? ['*'] : namespaces }
 }
 

@@ -44,6 +44,8 @@ export function parseService(
   const ports = spec.getSections('ports').map((port) => {
     return { protocol: port.getEnum('protocol', PROTOCOLS) ?? 'TCP', port: port.getRequiredPort('port') }
   })
+
+  // An entry that is not a string is kept as an invalid range. Dropping it could empty the list and admit all clients.
   const sourceRanges = getRawList(object.spec, 'loadBalancerSourceRanges').map((range) =>
     typeof range === 'string' ? range : '',
   )
@@ -261,9 +263,11 @@ function readFamilies(spec: FieldReader<V1ServiceSpec>, fillDefaults: boolean): 
   const ipFamilyPolicy = spec.getEnum('ipFamilyPolicy', POLICIES) ?? (isDualStack ? 'RequireDualStack' : 'SingleStack')
   if (headless || !fillDefaults) return { ipFamilyPolicy, ipFamilies, clusterFamilies, headless }
 
-  // The API server follows spec.ipFamilies, or else the cluster IPs, and IPv4 is assumed if there are neither. If the
-  // Service requires two families and has no cluster IP yet, the other family is added as the second.
-  const given = [ipFamilies, clusterFamilies].find((families) => families.length > 0) ?? ['ipv4']
+  // The API server follows spec.ipFamilies, or else the cluster IPs. IPv4 is assumed if there are neither.
+  let given: readonly IpFamily[] = ipFamilies.length > 0 ? ipFamilies : clusterFamilies
+  if (given.length === 0) given = ['ipv4']
+
+  // If the Service requires two families and has no cluster IP yet, the other family is added as the second.
   const [primary] = given
   const needsSecondFamily = ipFamilyPolicy === 'RequireDualStack' && clusterFamilies.length === 0 && given.length === 1
   const filled: readonly IpFamily[] = needsSecondFamily && primary ? [primary, getOtherFamily(primary)] : given

@@ -228,7 +228,8 @@ export class ProbeQueue {
     // replies.
     if (!this.#isClosed) {
       if (this.#senders.size === 0) return
-      if (isDeepStrictEqual(previousLinks, this.links)) return
+      const currentLinks = this.links // The getter fills the cache again.
+      if (isDeepStrictEqual(previousLinks, currentLinks)) return
     }
 
     for (const [index, sender] of this.#senders) {

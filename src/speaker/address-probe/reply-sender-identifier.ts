@@ -188,9 +188,9 @@ export class ProbeReplySenderIdentifier {
   /**
    * Finds out whether a host that replies for `ip` on the interface `link` is a Node or an ARP proxy, after which
    * `isNodeOrProxy` has the result. While one identification is running, further calls only wait for it. This bounds
-   * the probes that forged frames can cause.
+   * the probes that forged frames can cause. Does nothing if `ip` cannot be probed on that interface.
    */
-  identifyHost({ ip, mac, link: name }: ArpProxy & Readonly<{ ip: string }>): Promise<void> {
+  identifyHost({ ip, mac, link: name }: Readonly<{ ip: string; mac: string; link: string }>): Promise<void> {
     const link = this.#options.probeQueue.links.find((candidate) => candidate.name === name)
     const address = parseIp(ip)
     if (!link || !address || !this.canProbe(ip, link)) return Promise.resolve()
@@ -365,18 +365,18 @@ export class ProbeReplySenderIdentifier {
    * Returns the Nodes to probe, which are the Nodes whose speakers publish no MAC addresses. One Node with known MAC
    * addresses is added as a control: an ARP proxy reveals itself by replying for that Node too.
    *
-   * Nodes without an on-link address are skipped, because a router may reply for them. If this node's own Node has no
-   * on-link address either, they are not skipped.
+   * If the local Node has an on-link address, only on-link addresses are probed, because a router may reply for any
+   * other. Otherwise each Node is probed at its first address.
    */
   #listNodesToProbe(): Readonly<{ name: string; address: Ip }>[] {
     const { node, nodes, getPublishedMacs, probeQueue } = this.#options
     const linksWithNetwork = probeQueue.links.filter((link) => listAttachedNetworks([link]).length > 0)
     const isOnLink = (address: Ip) => findOnLinkInterface(address, linksWithNetwork) !== null
-    const hasNoNetwork = !nodes().get(node)?.addresses.some(isOnLink)
+    const isLocalNodeOnLink = nodes().get(node)?.addresses.some(isOnLink)
 
     const publishedMacs = getPublishedMacs()
     const otherNodes = [...nodes().values()].flatMap(({ name, addresses }) => {
-      const address = hasNoNetwork ? addresses[0] : addresses.find(isOnLink)
+      const address = isLocalNodeOnLink ? addresses.find(isOnLink) : addresses[0]
       if (!address || name === node) return []
       return { name, address, isKnown: Boolean(publishedMacs.get(name)?.length) }
     })
@@ -385,7 +385,10 @@ export class ProbeReplySenderIdentifier {
     return otherNodes.filter((other) => other === control || !other.isKnown)
   }
 
-  /** Probes a Node's address, and records which hosts reply for that Node. Returns their MAC addresses. */
+  /**
+   * Probes a Node's address, and returns the MAC addresses that reply. It records which hosts reply for that Node, and
+   * whether each of them impersonates it.
+   */
   async #probeNode(node: string, address: Ip, link: Link): Promise<readonly string[]> {
     const replies = await this.#options.probeQueue.probe(formatIp(address), link)
     const macs = [...replies]

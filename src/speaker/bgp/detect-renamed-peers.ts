@@ -10,8 +10,8 @@ import { formatIp } from '../../net/ip.ts'
 
 /**
  * Pairs each removed BGPPeer of a node with an added BGPPeer that leads to the same router, and returns their names.
- * Such a pair arises when BGPPeer A is replaced by a BGPPeer B with another name. A pair also arises when B is deleted
- * while A still exists, because A then comes back into use.
+ * Such a pair arises when a BGPPeer is replaced by one with another name. The reverse pair arises if the replacement is
+ * deleted and the original, which still exists, comes back into use.
  */
 export function findRenamedPeers(
   before: readonly Peer[],

@@ -49,8 +49,8 @@ export class CheckpointQuota {
   }
 
   /**
-   * Records that a row of `bytes` was written for the object. Deletes the rows of its namespace if they exceed the
-   * quota.
+   * Records that a row of `bytes` was written for the object. If its namespace exceeds the quota, the namespace's rows
+   * are deleted and it is omitted from then on.
    */
   charge(database: DatabaseSync, { kind, metadata: { namespace } }: KubeObject, bytes: number): void {
     if (!TENANT_KINDS.includes(kind)) return

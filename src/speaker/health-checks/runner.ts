@@ -271,7 +271,10 @@ export class HealthCheckRunner {
     })
   }
 
-  /** Publishes the result of each selected check to the peers. The state `unknown` means that it has no result yet. */
+  /**
+   * Publishes the result of each selected check to the peers, and records the checks that have passed or are no longer
+   * awaited. A check in the state `unknown` has no result yet, so an assumed result is published for it.
+   */
   #publish(): void {
     this.#hasUnpublished = false
     const states = new Map<HealthCheckKey, HealthCheckResult>()

@@ -29,8 +29,9 @@ export type Layer2ResponderOptions = Readonly<{
 export type Layer2Components = Readonly<{ responder: L2Responder; links: LinkMonitor; l2Disabled: boolean }>
 
 /**
- * Creates the ARP/NDP responder on this machine's network interfaces. Throws OperationalError `noAddon` if the native
- * addon is unavailable.
+ * Creates the ARP/NDP responder on this machine's network interfaces. If the process lacks the required capability, the
+ * responder sends nothing and `l2Disabled` is set. Throws OperationalError `noAddon` if the native addon is
+ * unavailable.
  */
 export function createLayer2Responder(options: Layer2ResponderOptions): Layer2Components {
   const { log, excludeInterfaces, repeatSeconds, pauseMs } = options

@@ -19,8 +19,8 @@ type AddressChangeOptions = Readonly<{
 
 /**
  * Resolves when the memberlist's address `bound` has been replaced: no link has `bound` any more, and a link with a
- * carrier has a successor. A successor is an address of the same family that is new, or that was on the same link as
- * `bound`.
+ * carrier has a successor. Both must hold for `SETTLE_MS`. A successor is an address of the same family that is new, or
+ * that was on the same link as `bound`.
  *
  * `bound` may be missing only temporarily, and a speaker that restarted in that time could not bind it. An address that
  * the link had from the start therefore counts as a successor only once the Node no longer lists `bound`.

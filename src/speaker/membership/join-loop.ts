@@ -108,7 +108,7 @@ export class MemberlistJoinLoop {
    */
   listMissing(): readonly string[] {
     const members = this.#options.gossip.members().filter(({ name }) => name !== this.#options.node)
-    // A leaving speaker keeps replying to ARP/NDP until its peers have taken over.
+    // A speaker that has left does not count as missing. It may still reply to ARP/NDP until its peers have taken over.
     const known = members.filter((member) => isLiveMember(member) || member.state === 'left')
 
     const knownAddresses = new Set(known.map(({ address }) => address))
@@ -155,7 +155,8 @@ export class MemberlistJoinLoop {
     const joined = new Set(members.filter(isLiveMember).map(({ address, port }) => `${address} ${port}`))
     const missing = peers.filter((peer) => !contacted.has(peer) && !joined.has(`${peer.address} ${peer.port}`))
 
-    // To spread the load, each node starts at the first peer whose address sorts after its own, and wraps around.
+    // To spread the load, each node starts at the first peer with a higher address than its own, and wraps around.
+    // The addresses are compared as strings, and the peers stay in the order in which discovery returned them.
     const localAddress = members.find(({ name }) => name === this.#options.node)?.address ?? ''
     const nextIndex = missing.findIndex(({ address }) => address > localAddress)
     const start = nextIndex === -1 ? 0 : nextIndex
@@ -164,8 +165,9 @@ export class MemberlistJoinLoop {
   }
 
   /**
-   * Logs a warning if unreadable messages have arrived while some speakers do not respond. The likely cause is a Secret
-   * that was changed on only some nodes.
+   * Checks for a key mismatch after a round in which some speakers did not respond. If unreadable messages have arrived
+   * since the last check, it sets `hasKeyMismatch` and warns, unless that flag is already set. The likely cause is a
+   * Secret that was changed on only some nodes.
    */
   #warnIfKeyMismatch(): void {
     const { notDecrypted, notEncrypted, wrongLabel } = this.#options.gossip.counters().drops

@@ -89,6 +89,7 @@ export class NftablesFeatureHost {
       timer = this.#options.clock.after(POLL_INTERVAL_MS, () => poll(error))
     }
 
+    // The first poll has no predecessor, so an error that exists now is reported at once.
     poll(this.#findReportedError())
     return { cancel: () => timer.cancel() }
   }

@@ -21,7 +21,7 @@ const SECOND_LOOKUP_TIMEOUT_MS = 3000
 const REMOVE_TIMEOUT_MS = 3000
 
 /**
- * Runs `withdraw`, which hands this node's addresses over, stops updating the rules, and disconnects from the agent.
+ * Hands this node's addresses over by calling `withdraw`. It then closes the features and disconnects from the agent.
  * The rules are removed only if this is known to be the last agent on the node.
  */
 export async function stopFeatures(

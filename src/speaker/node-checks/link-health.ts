@@ -96,10 +96,11 @@ function checkPacketLoss(
   pings: ReadonlyMap<string, PingCounts>,
   pools: readonly Pool[],
 ): readonly Finding[] {
-  // Each peer's losses are capped, so that one bad peer cannot reach the threshold alone. With three peers, each must
-  // have lost three pings. With more than four peers, any twelve counted losses suffice.
+  // Each peer's losses are capped, so that one bad peer cannot reach the threshold alone.
   const capPerPeer = pings.size > 1 ? LOSSES_PER_PEER : LOSSES_OF_ONLY_PEER
   const countedLosses = pings.values().reduce((sum, { lost }) => sum + Math.min(lost, capPerPeer), 0)
+
+  // In a small cluster, every peer must reach its cap. In a large one, a fixed total suffices.
   const threshold = Math.min(capPerPeer * pings.size, SUFFICIENT_LOSSES)
   if (countedLosses === 0 || countedLosses < threshold) return []
 

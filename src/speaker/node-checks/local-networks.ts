@@ -7,6 +7,7 @@
 import type { ConfigModel } from '../../model/config/config-model.ts'
 import { buildReportedNetwork, MAX_REPORTED_NETWORKS, type ReportedNetwork } from '../../model/node/node-network.ts'
 import { doesPoolOverlapNetwork } from '../../model/pool/pool.ts'
+import { parseIp } from '../../net/ip.ts'
 import { type Link, listAttachedNetworks } from '../../net/links.ts'
 import { type Cidr, isIpInCidrPrefix } from '../../net/prefix.ts'
 import type { MembershipView } from '../membership/member-view.ts'
@@ -71,18 +72,17 @@ export function buildNetworksStatus(
   if (networks.length === 0) return []
 
   const settings = readSettings()
-  return networks.map((network) => {
-    // `buildReportedNetwork` asks its callback for the addresses of each role, and keeps those inside the network. This
-    // first call only serves to find the node's own addresses in the network.
-    const candidates = input.links
-      .flatMap(({ addresses }) => addresses)
-      .filter(({ prefixBits }) => prefixBits === network.prefixBits)
-      .map(({ address }) => address)
-    const { nodeAddresses } = buildReportedNetwork(network, () => candidates)
+  const linkAddresses = input.links.flatMap(({ addresses }) => addresses)
 
+  return networks.map((network) => {
     // Report only the first address: the others may be Service addresses added by kube-vip or keepalived.
-    const first = nodeAddresses?.[0]
-    return buildReportedNetwork(network, (role) => (role === 'nodeAddresses' ? [first] : settings[role]))
+    const first = linkAddresses.find(({ address, prefixBits }) => {
+      const ip = parseIp(address)
+      return ip && prefixBits === network.prefixBits && isIpInCidrPrefix(network, ip)
+    })
+    const nodeAddresses = first ? [first.address] : []
+
+    return buildReportedNetwork(network, (role) => (role === 'nodeAddresses' ? nodeAddresses : settings[role]))
   })
 }
 

@@ -83,7 +83,10 @@ export class BgpAnnouncementReporter {
     return this.#services.size
   }
 
-  /** Emits `nodeAssigned` for a Service that this node announces and that no earlier process on this node announced. */
+  /**
+   * Emits `nodeAssigned` if this node is the Service's reporter. Without an established session to one of the Service's
+   * peers, the Event is postponed.
+   */
   onAnnouncementStart(key: string): void {
     const { node, reportsBgp } = this.#options
     const routed = this.#services.get(key)
@@ -119,7 +122,7 @@ export class BgpAnnouncementReporter {
     this.#timer?.cancel()
   }
 
-  /** Records that a session with the BGPPeer came up or went down. */
+  /** Records whether the session with the BGPPeer is up. If it is, the Events that waited for it are emitted. */
   onSessionChange(peer: string, isUp: boolean): void {
     if (!isUp) {
       this.#sessions.delete(peer)

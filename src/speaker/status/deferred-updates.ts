@@ -41,7 +41,7 @@ export class DeferredStatusUpdates<Value> {
     this.#isDeferring = true
   }
 
-  /** Replaces the pending value of the Service (`namespace/name`). */
+  /** Queues the value of a Service (`namespace/name`). Before `start` and after `close`, applies it at once. */
   set(service: string, value: Value): void {
     if (!this.#isDeferring) {
       this.#options.apply(service, value)

@@ -54,7 +54,8 @@ export function createServiceStatusClient<Content>(
     },
     async listOtherNodes(service) {
       const selectors = [`${STATUS_OBJECT_NODE_LABEL}!=${node}`]
-      if (service !== null) {
+      const isForOneService = service !== null
+      if (isForOneService) {
         const [serviceNamespace = '', serviceName = ''] = service.split('/')
         selectors.push(`${STATUS_OBJECT_SERVICE_NAME_LABEL}=${serviceName}`)
         selectors.push(`${STATUS_OBJECT_SERVICE_NAMESPACE_LABEL}=${serviceNamespace}`)

@@ -59,6 +59,8 @@ const MAX_ACTIONS_PER_SYNC = 2
 const ERROR_LOG_INTERVAL_MS = 60_000
 /** Debounce delay for listing other nodes' objects, so that Services taken over together share one lookup. */
 const LOOKUP_DEBOUNCE_MS = 2000
+/** The only key in the lookup queue, because one run handles all the lookups that are due. */
+const ALL_LOOKUPS_KEY = 'all'
 /**
  * Time for which a new owner does not delete the objects of other nodes. During a drain's handover, the previous owner
  * still announces. If its object were deleted, it would write the object again and emit an Event that looks as if the
@@ -175,7 +177,7 @@ export class ServiceStatusReconciler<Answer> {
 
   #scheduleLookup(service: string, graceMs = 0): void {
     this.#pendingLookups.set(service, this.#options.clock.monotonicMs() + graceMs)
-    this.#lookupQueue.addAfter('all', LOOKUP_DEBOUNCE_MS)
+    this.#lookupQueue.addAfter(ALL_LOOKUPS_KEY, LOOKUP_DEBOUNCE_MS)
   }
 
   #isInGracePeriod(service: string): boolean {
@@ -203,7 +205,7 @@ export class ServiceStatusReconciler<Answer> {
       if (hasAnnouncementEnded) this.#writtenVersions.delete(service)
     }
 
-    if (this.#pendingLookups.size > 0) this.#lookupQueue.addAfter('all', LOOKUP_DEBOUNCE_MS)
+    if (this.#pendingLookups.size > 0) this.#lookupQueue.addAfter(ALL_LOOKUPS_KEY, LOOKUP_DEBOUNCE_MS)
   }
 
   /**

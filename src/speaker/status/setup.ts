@@ -112,7 +112,8 @@ function startAccessChecks(
       const hasChanged = !isDeepStrictEqual(problems, lastProblems)
       lastProblems = problems
 
-      // The permission that was removed or restored may be the one to read the Pod.
+      // The owner is this Pod. It is looked up only after a change, which may have restored the permission to read it.
+      // Given null, the reporter keeps the owner that it has.
       const owner = hasChanged ? await getOwner() : null
       reporter.setAccessProblems(problems, owner)
       await event.update(problems)
@@ -167,7 +168,8 @@ function createStatusReporter(
 }
 
 /**
- * Starts the node checks, which rerun whenever the links, the memberlist, a session or the configuration change.
+ * Starts the node checks, which rerun whenever the links, the memberlist, a session or the configuration change. It
+ * also subscribes the reporter to the speaker's decisions and to the BGP session events.
  */
 function startNodeCheck(
   components: SpeakerComponents,

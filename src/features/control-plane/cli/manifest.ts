@@ -33,7 +33,10 @@ const HEADER =
 const IMAGE_REFERENCE =
   /^(?:(?:[A-Za-z\d][\w.-]*|\[[\da-f:]+\])(?::\d+)?\/)?[a-z\d][a-z\d._-]*(?:\/[a-z\d][a-z\d._-]*)*(?::\w[\w.-]{0,127})?(?:@sha256:[\da-f]{64})?$/
 
-/** Prints the manifest, or writes it to `options.file`. Throws an OperationalError before any output. */
+/**
+ * Prints the manifest, or writes it to `options.file`. If an option is invalid or the file cannot be written, it prints
+ * nothing and throws an OperationalError.
+ */
 export function runManifest(io: CommandIo, options: ManifestOptions): number {
   const manifest = formatManifest(options)
 

@@ -102,7 +102,7 @@ export class BackendHealth {
 
   /**
    * Counts the time for which the server answers but is known not to be ready. A probe that is rejected with 401 or 403
-   * says nothing about readiness, so it resets the count.
+   * says nothing about readiness, so it resets the count. A reset also discards the outcome of the shutdown probe.
    */
   #advanceNotReadyTime(): void {
     const isProbeRejected = this.#outcomes.ready === 'unauthorized'

@@ -159,7 +159,10 @@ export class BackendMonitor {
     return rankBackends(states, { local: this.#options.localAddress, current: this.#selected ?? '' })
   }
 
-  /** Selects the best API server for new connections, and reports it if it is another one than before. */
+  /**
+   * Reports that the states may have changed, and then selects the best API server for new connections. `onSelected` is
+   * called only if the selection changes.
+   */
   #select(): void {
     const { localAddress, log, onSelected, onStates } = this.#options
     onStates()

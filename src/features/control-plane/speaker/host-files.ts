@@ -21,7 +21,8 @@ const GROUP_AND_OTHERS_MODE = 0o077
 
 /**
  * Reads the key file and derives the gossip key from it and the VIP, so that neither the ordinary speakers nor the
- * nodes of another VIP can join, even with the same file. Throws an OperationalError with the code `keyUnusable`.
+ * nodes of another VIP can join, even with the same file. The result has a warning if other users can access the file.
+ * Throws an OperationalError with the code `keyUnusable` if the file is missing, unreadable or too short.
  */
 export async function readGossipKey(directory: string, vip: Ip): Promise<GossipKey> {
   const path = join(directory, SECRET_KEY_FILE)
@@ -34,7 +35,8 @@ export async function readGossipKey(directory: string, vip: Ip): Promise<GossipK
   const content = await DISK_FILE_READER.read(path).catch(rethrow)
   if (content === null) throw fail('does not exist')
 
-  // A key that was copied through a terminal often gains or loses its final newline.
+  // A key that was copied through a terminal often gains or loses its final newline. Latin-1 maps each byte to one
+  // character, so a binary key survives the conversion to a string.
   const secret = Buffer.from(content)
     .toString('latin1')
     .replaceAll(/^[\t\n\r ]+|[\t\n\r ]+$/g, '')

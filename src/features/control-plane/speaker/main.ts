@@ -32,7 +32,10 @@ const LOG_INTERVAL_MS = 1000
 /** The daemon's progress. `problem` is why there is no `speaker` yet. */
 type Progress = { speaker: ControlPlaneSpeaker | null; problem: ControlPlaneProblem | null }
 
-/** Runs the control-plane speaker until SIGTERM or SIGINT. Throws an OperationalError if a flag is invalid. */
+/**
+ * Runs the control-plane speaker until SIGTERM or SIGINT, or until the node's address changes. Throws an
+ * OperationalError if a flag is invalid.
+ */
 export async function main(flags: ControlPlaneFlags, warnings: readonly string[]): Promise<void> {
   const settings = parseSettings(flags)
 

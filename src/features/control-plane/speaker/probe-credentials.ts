@@ -11,8 +11,10 @@ export function readProbeCredentials(directory = SERVICE_ACCOUNT_DIR): ProbeCred
   try {
     const token = readFileSync(`${directory}/token`, 'utf8').trim()
     const ca = readFileSync(`${directory}/ca.crt`, 'utf8')
-    // Node throws for an invalid header, and replaces an empty CA with the public ones.
-    return /^[\w.-]+$/.test(token) && ca !== '' ? { token, ca } : null
+
+    // Node.js throws if the token is not valid in an HTTP header. With an empty CA file, it would trust the public CAs.
+    const isUsable = /^[\w.-]+$/.test(token) && ca !== ''
+    return isUsable ? { token, ca } : null
   } catch {
     return null
   }

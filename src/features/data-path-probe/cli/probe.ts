@@ -134,10 +134,10 @@ async function probeSuccessors(
   const results = known ? omitOwnerFaults(listObserved(probes), known) : listObserved(probes)
 
   // A failure may be the fault of the Service, so the failing Services are probed again through their owners. The
-  // number of these Services is limited, so each successor gets a fair share. `interleaveByTenant` takes the part of a
-  // key before the slash as the tenant, which here is the successor's name.
+  // number of these Services is limited, so each successor gets a fair share.
   const failed = results.filter(({ outcome }) => isDataPathFailure(outcome))
-  const failedByTurns = interleaveByTenant(failed, ({ node }) => `${node}/`)
+  // A key has the form `tenant/name`, and each successor acts as a tenant.
+  const failedByTurns = interleaveByTenant(failed, ({ node, port }) => `${node}/${port}`)
   const failedServices = [...new Set(failedByTurns.map((result) => result.service))]
   const serviceList = failedServices.slice(0, MAX_ON_DEMAND_DATA_PATH_TARGETS).join(',')
   const firstOwner = failed[0]?.from

@@ -121,10 +121,11 @@ export class DataPathReporter {
     this.#report = buildReport()
     this.#options.publish(this.#report)
 
-    // Repeat the Event of a persistent failure, because the API server deletes old Events.
     for (const [key, atMs] of this.#lastEventMs) {
       if (this.#publishedAtMs - atMs >= DATA_PATH_EVENT_INTERVAL_MS) this.#lastEventMs.delete(key)
     }
+
+    // Repeat the Event of a persistent failure, because the API server deletes old Events.
     for (const result of this.#report.results) this.#emitFailure(result)
 
     if (this.#report.nodes.length > 0) this.#schedule('refresh')

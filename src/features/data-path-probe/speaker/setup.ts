@@ -128,7 +128,7 @@ export function createDataPathProber(deps: DataPathProberDeps): DataPathProber {
     log,
   })
 
-  // Any field of the cluster state may decide which node announces or probes, so none is compared.
+  // Any field of the cluster state may decide which node announces or probes, so every change needs a full sync.
   const scheduleFullSync = () => {
     if (fullSync) return
 
@@ -264,8 +264,11 @@ function computeRevision({ uid, service, endpoints }: CachedService): number {
 }
 
 /**
- * Creates the live API's endpoint `data-path-probe`, which runs one request at a time. The prober selects the targets, so
- * a client cannot choose an address or a port.
+ * Creates the live API's endpoint `data-path-probe`, which runs one request at a time. The prober selects the targets,
+ * so a client cannot choose an address or a port.
+ *
+ * The parameter `successors` asks for probes through the nodes that would take over. Its value is the assumed cause of
+ * that handover, such as `drain`.
  */
 export function createDataPathProbeHandler(
   probe: (request: OnDemandDataPathRequest, cause?: HandoverCause) => Promise<OnDemandDataPathResult>,

@@ -33,10 +33,10 @@ export async function probeSuccessorPaths(
     if ((index + 1) % SERVICES_PER_BATCH === 0) await sleep(options.clock, 1)
   }
 
-  // Each successor and IP family acts as a tenant, which is the part of a key before the slash.
+  // A key has the form `tenant/name`, and each pair of a successor and an IP family acts as a tenant.
   const inTurns = interleaveByTenant(targets, ({ node, address }) => {
-    const isIpv6 = address.includes(':')
-    return `${node} ${isIpv6}/`
+    const family = address.includes(':') ? 'ipv6' : 'ipv4'
+    return `${node} ${family}/${address}`
   })
   const skippedLast = [...inTurns.filter((target) => !isSkipped(target)), ...inTurns.filter(isSkipped)]
   const chosen = skippedLast.slice(0, MAX_ON_DEMAND_DATA_PATH_TARGETS)

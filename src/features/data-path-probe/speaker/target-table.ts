@@ -190,6 +190,7 @@ export class DataPathTargetTable {
     const isRefused = outcome === 'reset' || outcome === 'unreachable'
     const otherPorts = isRefused ? this.#listOtherPorts(target) : []
     const mayOtherPortWork = target.hasUnprobedPort || otherPorts.some((other) => other.outcome === 'ok')
+    // A target under observation may be flapping, so its refusals count as failures.
     const isUnusedPort = isRefused && mayOtherPortWork && !this.flaps.isObserved(target)
     const isKnownUnusedPort = isUnusedPort && target.outcome === 'closed'
 
@@ -283,6 +284,7 @@ function createTarget(service: string, spec: DataPathTargetSpec): DataPathTarget
   }
 }
 
+/** Ignores the outcome of a probed target. The outcome of a skipped one is its skip reason, which must match. */
 function isSameTarget(target: DataPathTarget, spec: DataPathTargetSpec): boolean {
   const fields = [
     'address',
@@ -295,5 +297,8 @@ function isSameTarget(target: DataPathTarget, spec: DataPathTargetSpec): boolean
     'revision',
     'hasUnprobedPort',
   ] as const
-  return fields.every((field) => target[field] === spec[field]) && (!isSkipped(spec) || target.outcome === spec.outcome)
+  const hasSameFields = fields.every((field) => target[field] === spec[field])
+  if (!hasSameFields) return false
+
+  return isSkipped(spec) ? target.outcome === spec.outcome : true
 }

@@ -86,6 +86,7 @@ export class DataPathTransport {
     if (!path || !mac) return 'noPeerOnLink'
 
     const request = { ...path, mac, port: target.port, bypassesTc: isEbpf() }
+    // A node that balances flows could pass the SYN on to another balancing node. The small TTL prevents that.
     let result = await sender.send(target.isBalanced ? { ...request, ttl: DIRECT_PATH_TTL } : request)
 
     // The reply may have bypassed the probed node. A switch floods a frame for a node that it cannot reach, and the

@@ -28,18 +28,18 @@ export async function readFleetInstallation(cluster: Cluster): Promise<FleetInst
   const deployments = await listObjects(cluster.api, DEPLOYMENTS, { namespace, labelSelector })
   const containers = deployments.flatMap((deployment) => deployment.spec?.template?.spec?.containers ?? [])
 
-  // Several names are joined with a space, which makes the result an invalid cluster name.
-  const name = containers
+  const names = containers
     .flatMap((container) => container.env ?? [])
     .flatMap((env) => (env.name === 'METALLB_CLUSTER' ? (env.value ?? '') : []))
-    .join(' ')
+  const [name = ''] = names
+  const hasSeveralNames = names.length > 1
 
-  if (name === '') {
+  if (name === '' && !hasSeveralNames) {
     throw createCommandError(
       `namespace ${namespace} has no fleet controller with a cluster name; install it with the chart values fleet.enabled and fleet.cluster`,
     )
   }
-  if (!isValidClusterName(name)) {
+  if (hasSeveralNames || !isValidClusterName(name)) {
     throw createInvalidValueError("METALLB_CLUSTER in the fleet controller's Deployment", 'one cluster name')
   }
 

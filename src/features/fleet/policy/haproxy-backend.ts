@@ -142,7 +142,7 @@ function buildSlotCommands(
 
   const commands: string[] = []
   if (isMoved) commands.push(`${server} addr ${ip} port ${port}`)
-  // HAProxy's health check results refer to the cluster that occupied this slot before.
+  // HAProxy's health check results refer to the cluster that occupied this slot before, so they are reset.
   if (isMoved && isEnabled) commands.push(`${server} health up`)
   if (current.weight !== weight) commands.push(`${server} weight ${weight}`)
   if (!isEnabled) commands.push(`${server} state ready`)

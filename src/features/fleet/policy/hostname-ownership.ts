@@ -60,8 +60,9 @@ export function findEnclosingZone(hostname: string, zones: readonly string[]): s
 }
 
 /**
- * Returns a problem for the GlobalService `key` if the hostname belongs to the GlobalService `owner` or is one of the
- * name server hostnames in `servers`. Returns null if the hostname is free.
+ * Returns why the GlobalService `key` cannot have a hostname, or null if the hostname is free. `owner` is the older
+ * GlobalService that already has the hostname, if any, and must differ from `key`. `servers` has the hostnames of the
+ * name servers.
  */
 export function checkHostnameConflict(
   hostname: string,

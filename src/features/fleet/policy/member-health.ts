@@ -117,7 +117,7 @@ export function observeMemberHealth({
   nowMs,
 }: HealthObservationInput): ObservedHealth {
   const areProbesInconclusive = probeHistory?.health === 'unknown'
-  const hasFailedLastProbe = probeHistory?.reason !== ''
+  const hasFailedLastProbe = probeHistory !== undefined && probeHistory.reason !== ''
   const isPreviousRefuted = isLocal && previous?.health === 'up' && hasFailedLastProbe
   if (areProbesInconclusive && previous && !isPreviousRefuted) return previous
 

@@ -57,6 +57,8 @@ export function selectTrafficTargets({ service, candidates, addresses }: Traffic
   return sorted.map(({ cluster, ips, penalty, priority, weight }, index) => {
     const isTiedWithBest = penalty === best?.penalty && priority === best.priority
     const isServing = servesOnlyBest ? index === 0 : isTiedWithBest
+
+    // A cluster with weight 0 serves only as a last resort, and then needs a positive weight to get clients.
     return { cluster, ips, weight: Math.max(weight, 1), isServing }
   })
 }

@@ -15,7 +15,7 @@ import type { GlobalServiceEvaluation } from './global-service-evaluation-types.
 
 export class UnreachableHaproxyBackendTracker {
   /** `namespace/name` of the GlobalServices whose best target is a cluster of unknown health. */
-  readonly #unknown = new Set<string>()
+  readonly #withUnknownTarget = new Set<string>()
   /** `namespace/name` of the GlobalServices that expose a balancer. */
   readonly #balancers = new Set<string>()
   /** Keys of the evaluated GlobalServices, so that balancers are reconciled again when one appears or is deleted. */
@@ -45,13 +45,13 @@ export class UnreachableHaproxyBackendTracker {
     const bestTarget = evaluation?.candidates.find(({ name }) => name === evaluation.targets[0]?.cluster)
     const isHealthUnknown = bestTarget?.impairment === 'unknown'
     const isEvaluated = evaluation !== null
-    const isUnchanged = isHealthUnknown === this.#unknown.has(key) && isEvaluated === this.#evaluated.has(key)
+    const isUnchanged = isHealthUnknown === this.#withUnknownTarget.has(key) && isEvaluated === this.#evaluated.has(key)
     if (isUnchanged) return []
 
     if (evaluation) this.#evaluated.add(key)
     else this.#evaluated.delete(key)
-    if (isHealthUnknown) this.#unknown.add(key)
-    else this.#unknown.delete(key)
+    if (isHealthUnknown) this.#withUnknownTarget.add(key)
+    else this.#withUnknownTarget.delete(key)
     return [...this.#balancers]
   }
 
@@ -64,10 +64,13 @@ export class UnreachableHaproxyBackendTracker {
     if (services) this.#balancers.add(key)
 
     const mayRead = (service: string) => metadata.namespace === this.#namespace || isInSameNamespace(key, service)
+    // An empty annotation splits into one empty string, which names no GlobalService.
     const missing = services?.find((service) => service !== '' && mayRead(service) && !this.#existsLocally(service))
     if (missing !== undefined) return `its balancer leads to ${missing}, which does not exist in this cluster`
 
-    const unreachable = services?.find((service) => service !== key && mayRead(service) && this.#unknown.has(service))
+    const unreachable = services?.find(
+      (service) => service !== key && mayRead(service) && this.#withUnknownTarget.has(service),
+    )
     return unreachable === undefined ? '' : `its balancer reaches no cluster that serves ${unreachable}`
   }
 }

@@ -206,6 +206,8 @@ export class Balancer {
   /**
    * Plans a table for each IP family in which another node can be searched for flows, as far as the quota allows. An
    * impaired node, such as one without a speaker, gets no new flows, but is still searched until its deadline.
+   *
+   * Also charges each table to the quota, records any obstacle in `obstacles`, and stores the new search in `state`.
    */
   #planTables(
     { service, endpoints }: CachedService,
@@ -321,6 +323,7 @@ export class Balancer {
     return isFiltered && !hasReturnPath ? 'ReversePathFilter' : null
   }
 
+  /** Returns the bucket table for the nodes that a packet searches. Services with equal inputs share a cached table. */
   #getTable(searched: readonly OnLinkNode[], getWeight: (name: string) => number): BucketTable {
     const key = searched
       .map(({ name, address, canForward }) => `${name} ${address.bits} ${canForward} ${getWeight(name)}`)

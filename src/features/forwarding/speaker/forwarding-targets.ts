@@ -122,6 +122,7 @@ export function chooseForwardingTargets(
     else filtered.push(name)
   }
 
+  // No packet is forwarded to this node itself, so its entry names the interface of its InternalIP instead.
   const egress = new Map(reachable.map(({ name, address }) => [name, findLinkName(address)]))
   const self = nodes.find(({ name }) => name === node)
   if (self) egress.set(node, findLinkName(self.address))

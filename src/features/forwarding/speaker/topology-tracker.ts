@@ -57,8 +57,8 @@ export class ForwardingTopologyTracker {
   }
 
   /**
-   * Rereads this node's forwarding settings and drops the entries of deleted Nodes. `links` holds the links that have
-   * an address.
+   * Rereads this node's forwarding settings and drops the entries of deleted Nodes. Calls `onChange` if the settings
+   * have changed. `links` holds the links that have an address.
    */
   updateLocal(nodes: ReadonlyMap<string, Node>, links: readonly Link[]): void {
     const { node, excludeInterfaces, kernel, onChange } = this.#options
@@ -90,6 +90,7 @@ export class ForwardingTopologyTracker {
       ...(filteredAddresses.length > 0 && { filteredAddresses }),
     })
 
+    // Drop the rp_filter settings that `isAsymmetric` has cached if one of them is outdated.
     const hasFilterChanged = this.#strictLinks
       .entries()
       .some(([link, wasStrict]) => kernel.isStrict(link) !== wasStrict)

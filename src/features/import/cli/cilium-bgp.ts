@@ -334,7 +334,7 @@ function addPeer(translation: Translation, session: Session): string {
     gracefulRestart: restart.get('enabled').getBoolean() ? { enabled: true, restartTime } : undefined,
     passwordSecret: secretName ? translation.referToPasswordSecret(secret, secretName) : undefined,
     bfdProfile: addBfdProfile(translation, config.get('bfd')),
-    dualStackAddressFamily: needsOtherFamily(translation, session) || undefined,
+    dualStackAddressFamily: readDualStack(translation, session) || undefined,
     nodeSelectors: formatSelectors(session.nodes),
   })
 }
@@ -372,8 +372,11 @@ function addBfdProfile(translation: Translation, bfd: SourceField): string | und
   return translation.add('BFDProfile', bfd.object.metadata.name, bfd, spec)
 }
 
-/** Returns whether the session carries routes of the family that its peer's address does not have. */
-function needsOtherFamily(translation: Translation, { address, config }: Session): boolean {
+/**
+ * Returns whether the session carries routes of the family that its peer's address does not have. Adds a note for each
+ * unsupported family, and one if the session would gain the family of its peer's address.
+ */
+function readDualStack(translation: Translation, { address, config }: Session): boolean {
   const other = getOtherFamily(address.family)
   const families = config.get('families').getItems()
   for (const family of families) {

@@ -56,11 +56,15 @@ export function translateServiceSelector(
   if (!announcesLoadBalancerIps) return null
   record('loadBalancer')
 
+  // An advertisement cannot select a class, so it also announces the matching Services of other classes. A pool of
+  // kube-vip that such a Service uses is left out, because its announcements would widen.
   const ofOtherClass = translation.services.filter(({ service }) => matches(service) && !selects(service))
   const pools = translation.pools
     .filter(({ namespaces }) => namespaces?.some(allowsNamespace) ?? true)
-    // kube-vip's pools have advertisements of their own, which this one must not widen.
-    .filter((pool) => !isKubeVipPool(pool) || listUsers(pool, ofOtherClass).length === 0)
+    .filter((pool) => {
+      const wouldWiden = isKubeVipPool(pool) && listUsers(pool, ofOtherClass).length > 0
+      return !wouldWiden
+    })
   if (pools.length === 0 && translation.pools.length > 0) {
     translation.review(field, 'selects no namespace that has a pool, so there is no advertisement')
     return null

@@ -110,8 +110,9 @@ function translatePoolSelector(
 }
 
 /**
- * Returns whether Cilium reserves the first and last address of the pool's CIDRs. Unless allowFirstLastIPs says so,
- * that depends on the version: Cilium reserved them by default before 1.16. If the version is unknown, it is guessed.
+ * Returns whether Cilium reserves the first and last address of the pool's CIDRs. If allowFirstLastIPs is not set,
+ * that depends on the version: Cilium reserved them by default before 1.16. If the input does not settle the question,
+ * the answer is a guess, and a note says so.
  */
 function shouldSkipEnds(translation: Translation, spec: SourceField, blocks: readonly SourceField[]): boolean {
   const field = spec.get('allowFirstLastIPs')

@@ -89,6 +89,7 @@ function readPool(
   }
 }
 
+/** Parses a comma-separated list of CIDRs or of ranges. With `skipsEnds`, an IPv4 CIDR loses its two end addresses. */
 function readRanges(
   field: SourceField,
   { isCidr, skipsEnds }: Readonly<{ isCidr: boolean; skipsEnds: boolean }>,
@@ -96,7 +97,9 @@ function readRanges(
   const texts = field.getString().split(',')
   const ranges = texts.flatMap((text) => {
     if (text.trim() === '') return []
-    if (isCidr) return readCidrRange(field, text, { skipsEnds: skipsEnds && !text.includes(':') })
+
+    const isIpv6 = text.includes(':')
+    if (isCidr) return readCidrRange(field, text, { skipsEnds: skipsEnds && !isIpv6 })
 
     const [start = '', end, extra] = text.split('-')
     if (end === undefined || extra !== undefined) return field.reject(text, 'a range such as 192.0.2.10-192.0.2.20')

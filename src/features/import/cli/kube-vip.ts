@@ -161,7 +161,9 @@ function matchPoolsToWorkloads(
   }
 
   const listPools = (workload: KubeVipWorkload) => pools.filter((pool) => !isPerClass || isAnnouncedBy(workload, pool))
-  // Without ipAddressPools, an advertisement would apply to the pools of Cilium and of other classes too.
+
+  // A workload without pools is idle and gets no advertisement. That advertisement would lack ipAddressPools, so it
+  // would apply to the pools of Cilium and of other classes. It is harmless only if there are no such pools or classes.
   const needsPoolNames = isPerClass || translation.pools.length > 0
   return { listPools, isIdle: (workload) => needsPoolNames && listPools(workload).length === 0 }
 }
@@ -209,7 +211,8 @@ function recordAnnouncements(translation: Translation, setup: KubeVipSetup, work
   const isArp = workload?.isEnabled('vip_arp') ?? true
   if (isArp) {
     const device = workload ? readDevice(workload) : ''
-    // The interface that kube-vip chooses may be the only one, unless the input names another.
+    // If no interface is set, kube-vip chooses one. If the input names no interface at all, the nodes may have only
+    // that one, so it counts as all interfaces.
     const fallback = namesAnyInterface(setup) ? "the interface of kube-vip's choice" : ALL_INTERFACES
     record({ protocol: 'layer2', listTargets: (service) => [findInterface(setup, service, device) || fallback] })
   }

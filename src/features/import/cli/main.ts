@@ -22,7 +22,7 @@ type ImportOptions = Readonly<{
 const TOOL_NAMES = { cilium: 'Cilium', 'kube-vip': 'kube-vip', k3s: 'k3s ServiceLB' }
 const GUIDE_NAMES = { cilium: 'cilium', 'kube-vip': 'kube-vip', k3s: 'servicelb' }
 
-/** Runs `metallb import` and returns its exit status. Throws an OperationalError before it prints anything. */
+/** Runs `metallb import` and returns its exit status. If the input is unusable, it throws and prints nothing. */
 export async function runImportCommand(
   context: CommandContext,
   paths: readonly string[],

@@ -56,7 +56,7 @@ const RELEVANT_TEXT_PATTERN = /\bCilium(?:LoadBalancer|L2|BGP)|kube-?vip|\b(?:ci
 export async function readFiles(paths: readonly string[], namespace: string): Promise<ImportInput> {
   const otherObjects = { isRelevantKind: isImportedKind, textPattern: RELEVANT_TEXT_PATTERN }
   const files = await loadManifests(paths, { namespace, otherObjects })
-  // Duplicate definitions are reported only for the objects for which this callback does not return null.
+  // Conflicting definitions of an object are a problem only if the object affects the import.
   const merged = mergeManifestFiles(files, (object) => {
     const affectsImport =
       isExposedService(object) || object.kind.startsWith('Cilium') || object.metadata.name === KUBE_VIP_CONFIG_MAP

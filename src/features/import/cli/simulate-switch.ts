@@ -150,7 +150,10 @@ function runSimulation(
   return snapshot
 }
 
-/** Returns the generated objects and those of the input, with stand-ins for absent Nodes, endpoints and Secrets. */
+/**
+ * Returns the generated objects and those of the input, with stand-ins for absent Nodes, endpoints and Secrets. A
+ * generated object replaces an existing one of the same kind and name, which adds a note if their specs differ.
+ */
 function listSimulatedObjects(translation: Translation): readonly KubeObject[] {
   const { objects, namespace } = translation.input
   const generated = translation.listManifests().map((manifest) => validateManifest(translation, manifest))

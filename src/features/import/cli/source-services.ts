@@ -93,7 +93,7 @@ function readStatusAddresses(root: SourceField): readonly Ip[] {
 
 /**
  * Returns the addresses that a Service requests through MetalLB's annotation, or else through one of Cilium or
- * kube-vip, or else through spec.loadBalancerIP.
+ * kube-vip, or else through spec.loadBalancerIP. An invalid address in MetalLB's annotation is always skipped.
  */
 function readRequestedAddresses(service: Service, root: SourceField, input: ImportInput): readonly Ip[] {
   const key = REQUEST_ANNOTATIONS.find((name) => service.annotations[name])
@@ -102,14 +102,18 @@ function readRequestedAddresses(service: Service, root: SourceField, input: Impo
 
   const texts = (metallbRequest || field.getString()).split(',').filter((text) => text.trim() !== '')
   const ips = texts.flatMap((text) => parseIp(text.trim()) ?? [])
-  if (metallbRequest || ips.length === texts.length) return ips
+  const areAllValid = ips.length === texts.length
+  if (metallbRequest || areAllValid) return ips
 
   // Some address is invalid. In a file, that is an error, which `getIp` throws. In a cluster, one tenant's mistake must
-  // not block the import, and the simulation reports it for that Service. Only an object from a file has a position, so
-  // locating a dummy problem tells the two cases apart.
-  const problem = { object: toObjectRef(root.object), field: '', code: '', message: '', transient: false }
-  const isFromFile = input.locate({ ...problem, severity: 'error' }).file !== undefined
-  return isFromFile ? texts.map((text) => field.getIp(text)) : ips
+  // not block the import, and the simulation reports it for that Service.
+  return isFromFile(root.object, input) ? texts.map((text) => field.getIp(text)) : ips
+}
+
+function isFromFile(object: KubeObject, input: ImportInput): boolean {
+  // `locate` adds the file to a problem if its object was read from one.
+  const dummyProblem = { object: toObjectRef(object), field: '', code: '', message: '', transient: false }
+  return input.locate({ ...dummyProblem, severity: 'error' }).file !== undefined
 }
 
 function detectTool({ annotations, labels, loadBalancerClass }: Service, object: KubeObject): ImportTool | null {

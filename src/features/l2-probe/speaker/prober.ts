@@ -229,6 +229,7 @@ export class L2Prober {
     this.#probeNext()
   }
 
+  /** Updates the probe targets of a Service, if it has been planned since their last update. */
   #syncService(key: string): void {
     const uid = this.#planned.get(key)
     if (uid === undefined) return
@@ -290,7 +291,7 @@ export class L2Prober {
 
   /**
    * Probes an address and classifies the replies. A failure that differs from the last result is confirmed by further
-   * probes, during which the address `isSuspected`. An owner is silent if it does not even reply for its Node's address.
+   * probes. `address.isSuspected` is true while those run.
    */
   async #runProbe(address: ProbeTargetState, isRoutine: boolean): Promise<L2ProbeOutcome> {
     const { node, macResolver, memberlist, findLink, doesKernelReply } = this.#options
@@ -304,7 +305,8 @@ export class L2Prober {
     const classify = (replies: ProbeResponders & Pick<ProbeReplies, 'isOwnerSilent'>) =>
       classifyProbeReplies({ ...replies, ...context }, memberlist)
 
-    // This is the failure that would be reported if nobody replied and the owner were silent.
+    // An owner is silent if it does not even reply for its Node's address. This is the failure that would be reported
+    // if nobody replied and the owner were silent.
     const silentOwnerFailure = classify({ nodes: [], externalHosts: [], isOwnerSilent: true })
 
     // If the owner was silent the last time, one probe of its Node's address shows whether that has changed.

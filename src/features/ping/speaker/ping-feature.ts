@@ -119,6 +119,7 @@ export class PingFeature implements NftablesFeature {
     this.#write(this.#index.keys())
   }
 
+  /** Passes the Services' entries to the agent. An address whose family has no target is recorded instead. */
   #write(services: Iterable<string>): void {
     if (this.#isClosed) return
 
@@ -126,8 +127,10 @@ export class PingFeature implements NftablesFeature {
       this.#withoutTarget.delete(service)
       const entries = this.#index.resolve(service).flatMap(({ ip, sources }) => {
         const target = this.#state.targets[ip.family]
-        if (!target) this.#withoutTarget.set(service, ip)
-        return target ? listPingEntries(ip, target, sources) : []
+        if (target) return listPingEntries(ip, target, sources)
+
+        this.#withoutTarget.set(service, ip)
+        return []
       })
       this.#options.agent.setEntries('ping', service, entries)
     }

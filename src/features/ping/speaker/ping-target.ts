@@ -9,7 +9,7 @@ import { isLinkLocal, isLoopback } from '../../../net/prefix.ts'
  * addresses qualify only if they cannot move to another machine.
  */
 export function choosePingTarget(family: IpFamily, links: readonly Link[], preferred: readonly Ip[]): Ip | null {
-  // Leave out the VRF devices, and the links that have one as their master.
+  // A link is in a VRF if its master is a VRF device. A link without a master is in one if it is a VRF device itself.
   const vrfIndexes = new Set(links.flatMap(({ isVrf, index }) => (isVrf ? index : [])))
   const isInVrf = ({ index, master }: Link) => vrfIndexes.has(master ?? index)
   const usableLinks = links.filter((link) => link.up && !isInVrf(link))

@@ -100,6 +100,7 @@ function findPath(pool: Pool, range: IpRange, context: Context): AsymmetricPath 
   const isPoolInEgressNetwork = attached.some(({ name }) => egressNames.includes(name))
   if (isPoolInEgressNetwork) return null
 
+  // A candidate is null if the link to its BGP peer cannot be checked.
   const candidates = [...listL2Ingresses(pool, attached, context), ...listBgpIngresses(pool, family, context)]
   const ingresses = candidates.filter((candidate) => candidate !== null)
   const [ingress] = ingresses
@@ -119,7 +120,8 @@ function findPath(pool: Pool, range: IpRange, context: Context): AsymmetricPath 
   const localRanges = [range, ...(networks.get(ingress.link) ?? [])]
   if (ruleSources.some((source) => mayMatchPods(source, localRanges))) return null
 
-  // Some clients get their replies through the ingress anyway: those in its network, or those with a specific route.
+  // Some clients get their replies through the ingress anyway. With a BGP peer, these are the clients to which a
+  // specific route leads. With Layer 2, they are the clients in the network of the ingress.
   const hasRouteToSomeClients = ingress.peer
     ? ingresses.some(({ link }) => routing.hasSpecificGatewayRoute(link.name, family))
     : ingresses.some(({ link }) => hasAddress(link, family))

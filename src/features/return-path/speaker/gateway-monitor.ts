@@ -185,6 +185,7 @@ export class GatewayMonitor {
    */
   async #collectReplies(links: readonly Link[], from: string | null, timeoutMs: number): Promise<GatewayLocation[]> {
     const { transport, clock } = this.#options
+    // Reading does not consume the replies. Each call returns all of them since the probe was sent.
     const read = () =>
       links.flatMap((link) =>
         transport.readReplies(link).flatMap((mac) => (from === null || mac === from ? { link: link.name, mac } : [])),

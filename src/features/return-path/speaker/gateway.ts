@@ -81,7 +81,8 @@ export class Gateway {
     const before = this.#placement
     this.#config = config
     this.#placement = placeGateway(config, { node, l2ByPool, links, canAnnounceOn })
-    this.#sender.closeSockets(this.#placement.links)
+    const keptLinks = this.#placement.links
+    this.#sender.closeSockets(keptLinks)
     this.#monitor ??= this.#createMonitor()
     if (!isDeepStrictEqual(before, this.#placement)) this.probeSoon()
 
@@ -163,6 +164,8 @@ export class Gateway {
     // The kernel cannot resolve a gateway in whose network the node has no address, so it is given the MAC address.
     const mac = hasAnswered && !isOnLink ? (location?.mac ?? null) : null
 
+    // Without `dup`, policy routing would mistake all clients for hosts on the gateway's link if the default route
+    // leads to another router on that link. The TTL check recognizes the routed clients.
     const isOtherRouterOnLinkDefault = defaultRoute?.link === link.name && defaultRoute.gateway?.bits !== this.ip.bits
     const needsTtlCheck = !hasDup && isOtherRouterOnLinkDefault
 

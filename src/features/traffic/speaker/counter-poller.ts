@@ -51,8 +51,9 @@ export class CounterPoller {
     // A timer may fire slightly early, so a multiple that is less than MIN_PAUSE_MS ahead is skipped. For example, at
     // 4,999 ms the next poll is at 10,000 ms, and not at 5,000 ms.
     const nowMs = this.#clock.monotonicMs()
-    const sincePollMs = (nowMs + MIN_PAUSE_MS) % POLL_INTERVAL_MS
-    const delayMs = POLL_INTERVAL_MS - sincePollMs + MIN_PAUSE_MS
+    const earliestMs = nowMs + MIN_PAUSE_MS
+    const untilNextMultipleMs = POLL_INTERVAL_MS - (earliestMs % POLL_INTERVAL_MS)
+    const delayMs = MIN_PAUSE_MS + untilNextMultipleMs
 
     this.#pollTimer = this.#clock.after(delayMs, () => {
       this.#schedulePoll()

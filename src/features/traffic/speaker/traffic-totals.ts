@@ -91,8 +91,9 @@ export class TrafficTotals {
         // Such a table may come from an earlier speaker or from a saved ruleset, and then holds traffic that was already
         // reported. The handle identifies a table, and is 0 if there are no entries.
         const lastHandle = this.#lastTableHandles?.[family]
-        const isSameTable = lastHandle === tableHandles[family] || lastHandle === 0
-        const baseline = isSameTable ? this.#lastValues.get(key) : values
+        const isSameTable = lastHandle === tableHandles[family]
+        const hadNoEntries = lastHandle === 0
+        const baseline = isSameTable || hadNoEntries ? this.#lastValues.get(key) : values
 
         const increases = values.map((value, index) => {
           const startValue = isNew[index] ? 0 : (baseline?.[index] ?? 0)
@@ -160,9 +161,13 @@ export class TrafficTotals {
     this.#options.setEntries(release.owner, [])
   }
 
+  /** Adds the increases of a port's counters to its Service, or to its former Service while a release is pending. */
   #credit(key: TrafficKey, increases: readonly number[]): void {
     const service = this.#formerServices.get(key) ?? this.#servicesByKey.get(key)?.[0]
-    if (service === undefined || !this.#keysByService.has(service) || increases.every((value) => value === 0)) return
+    if (service === undefined) return
+
+    const isDeleted = !this.#keysByService.has(service)
+    if (isDeleted || increases.every((value) => value === 0)) return
 
     let totals = this.#totals.get(service)
     if (!totals) {

@@ -131,7 +131,9 @@ export class MemberHealthProber {
   /** Adds or updates a member. Its next probe is scheduled anew only if it is new or its interval has changed. */
   #upsert(key: string, member: ProbedMember): void {
     const state = this.#states.get(key)
+    // A waiting probe is queued under its tenant, and could not be found there after the tenant has changed.
     if (state && state.member.tenant !== member.tenant) this.#dequeue(state)
+
     if (state?.member.check.intervalMs === member.check.intervalMs) {
       state.member = member
       return

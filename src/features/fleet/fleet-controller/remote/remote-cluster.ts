@@ -79,8 +79,8 @@ const MAX_POOL_LIST_BYTES = 16 * 2 ** 20
 const MAX_STORED_SPECS = 1000
 /** Maximum length as JSON of a remote spec whose hostnames are also served locally. */
 const MAX_SPEC_LENGTH = 2048
-/** Minimum number of bytes charged per list page, because a hostile server could send empty pages without end. */
-const MIN_PAGE_BYTES = 2 ** 14
+/** Number of extra bytes charged per list page, because a hostile server could send empty pages without end. */
+const PAGE_OVERHEAD_BYTES = 2 ** 14
 /** Maximum combined length of a remote object's namespace, name and resourceVersion. */
 const MAX_KEY_LENGTH = 400
 const MAX_RANGE_LENGTH = 100
@@ -314,7 +314,7 @@ export class RemoteCluster {
     const maxBytes = path.endsWith(GLOBAL_SERVICES.plural) ? MAX_LIST_BYTES : MAX_POOL_LIST_BYTES
     const isLaterPage = Boolean(query?.['continue'])
     const bytesOfEarlierPages = isLaterPage ? (this.#bytes.get(path) ?? 0) : 0
-    let bytes = MIN_PAGE_BYTES + bytesOfEarlierPages
+    let bytes = PAGE_OVERHEAD_BYTES + bytesOfEarlierPages
 
     for await (const chunk of this.#api.stream(request)) {
       bytes += chunk.length
@@ -426,6 +426,7 @@ export class RemoteCluster {
     if (!isDeleted && isDeepStrictEqual(extractComparedFields(before), extractComparedFields(object))) return
     this.#notify(ALL_GLOBAL_SERVICES)
 
+    // The ranges have already been cut off at the limit, so a pool that reaches it may have lost some.
     if (isDeleted || v.parse(PoolSpec, object.spec).addresses.length < MAX_RANGES_PER_POOL) return
     const message = `pool ${name} of cluster ${this.#options.name} has more than ${MAX_RANGES_PER_POOL - 1} ranges; the rest are not checked for overlaps with the local pools`
     this.#options.log.warn(message, { details: { cluster: this.#options.name } })
