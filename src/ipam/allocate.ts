@@ -176,7 +176,8 @@ function allocateFromPool(table: AllocationTable, request: AllocationRequest): A
 function allocateAutomatically(table: AllocationTable, request: AllocationRequest): AllocateResult {
   const groups = listAutoAssignPoolGroups(table.pools, request.service)
 
-  // Cilium puts Services with one sharing key on one address, even if an earlier pool has a free one.
+  // Cilium puts Services with one sharing key on one address, even if an earlier pool has a free one. Only Cilium's
+  // sharing key comes with a list of other namespaces.
   const hasCiliumSharingKey = request.sharing.otherNamespaces !== undefined
   if (hasCiliumSharingKey) {
     for (const pool of groups.flat()) {

@@ -83,7 +83,7 @@ export class TrafficReadingDecoder {
     return message[0] === MESSAGE_TYPES.counters || message[0] === MESSAGE_TYPES.end
   }
 
-  /** Consumes the first message in `bytes`. Returns the result if it was the last one. */
+  /** Consumes the first message in `bytes`. Returns the reading or an error if that message ends the reply. */
   push(bytes: Buffer): TrafficReading | undefined {
     if (bytes[0] === MESSAGE_TYPES.counters) {
       // Counter messages are copied undecoded into buffers of CHUNK_BYTES. A new buffer begins when the previous one is
