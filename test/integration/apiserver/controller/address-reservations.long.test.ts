@@ -220,7 +220,7 @@ test('kubectl metallb move changes nothing when denied, and moves a reserved add
   for (const from of ['bound', 'plain']) {
     assert.match(
       await runShell(`kubectl metallb move default/${from} default/fixed`),
-      /^1 [^]*rejected the move: default\/fixed cannot .* remove that request\n.* nothing has moved\.\n$/,
+      /^1 [^]*rejected the move: Service default\/fixed cannot .* Remove that request\.\n.* nothing has moved\.\n$/,
     )
   }
   assert.match(
@@ -301,7 +301,7 @@ test('kubectl metallb move moves both IP families although the reservation has o
     'door is in use',
   )
   assert.match(await runShell('kubectl metallb move old single'), /^1 [^]*lacks IPv6 in spec.ipFamilies/)
-  assert.match(await runShell('kubectl metallb move old single --force'), /^1 [^]*rejected the move: .* add IPv6/)
+  assert.match(await runShell('kubectl metallb move old single --force'), /^1 [^]*rejected the move: .* Add IPv6/)
   await waitForObject(
     server.client,
     door,
