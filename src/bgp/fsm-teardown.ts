@@ -241,7 +241,7 @@ export function replaceConnectionAfterPeerRestart(
 
 /**
  * Handles the loss of the primary BGP connection and continues with the colliding connection or pending dial, if any.
- * With neither, a session in OpenSent goes to Active, and any other session goes to Idle.
+ * With neither, the session goes to Active if it is in OpenSent or `hasOtherSession` is set, and otherwise to Idle.
  *
  * `hasOtherSession` means that the peer has a session with another process on this node, such as the previous speaker.
  * The other session may end at any moment. This session therefore waits in Active instead of Idle, because Active

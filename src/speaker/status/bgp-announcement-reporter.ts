@@ -85,7 +85,7 @@ export class BgpAnnouncementReporter {
 
   /**
    * Emits `nodeAssigned` if this node is the Service's reporter. Without an established session to one of the Service's
-   * peers, the Event is postponed.
+   * peers, the Event is postponed. It is called only for a Service that no earlier process on this node announced.
    */
   onAnnouncementStart(key: string): void {
     const { node, reportsBgp } = this.#options
