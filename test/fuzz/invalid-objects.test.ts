@@ -53,6 +53,8 @@ const MS_PER_MB = 2000
 const SLACK_MS = 500
 /** Maximum length of a human-readable message in a log line, condition or event. */
 const MAX_MESSAGE_LENGTH = 1000
+/** A message says what is wrong, and then what to do in a second sentence or clause. */
+const ADVICE_SEPARATOR = /\. \S|[;:?]/
 
 const transforms = new Map(VALID_CLUSTER_OBJECTS.map(({ resource }) => [resource, new ObjectTrimmer(resource)]))
 const trim = ({ resource, raw }: RawApiObject): KubeObject | null => transforms.get(resource)?.trim(raw) ?? null
@@ -164,7 +166,7 @@ function checkProblemMessages(problems: readonly Problem[]): void {
     assert(field !== '' || /more problems/.test(message), `no field: ${message}`)
     assert(message.length <= MAX_MESSAGE_LENGTH, `${message.length} characters: ${message.slice(0, 200)}`)
     assert(field.length <= MAX_MESSAGE_LENGTH, `a field of ${field.length} characters`)
-    assert.match(message, /[;:?]/, message)
+    assert.match(message, ADVICE_SEPARATOR, message)
   }
 }
 
@@ -340,22 +342,25 @@ test(`the controller and the speaker start with randomly corrupted objects and r
   const property = fc.asyncProperty(clusterStates, async (objects) => {
     const cluster = new InMemoryCluster(objects)
     const before = cluster.snapshotAddresses()
-    await cluster.start()
-    checkProblemMessages(cluster.listProblems())
-    checkWrites(cluster.api)
-    const after = cluster.snapshotAddresses()
-    if (cluster.hasNoPools) {
-      for (const [key, addresses] of before) {
-        assert.deepEqual(parseAssignedIps(after.get(key)), parseAssignedIps(addresses), key)
+    try {
+      await cluster.start()
+      checkProblemMessages(cluster.listProblems())
+      checkWrites(cluster.api)
+      const after = cluster.snapshotAddresses()
+      if (cluster.hasNoPools) {
+        for (const [key, addresses] of before) {
+          assert.deepEqual(parseAssignedIps(after.get(key)), parseAssignedIps(addresses), key)
+        }
       }
+      for (const good of VALID_CLUSTER_OBJECTS) cluster.put(good)
+      await cluster.waitForIdle()
+      assert.deepEqual(cluster.listProblems(), [])
+      for (const [key, addresses] of cluster.snapshotAddresses()) {
+        assert.equal(parseAssignedIps(addresses).length, 1, `${key} must have an address again`)
+      }
+    } finally {
+      await cluster.stop() // Otherwise its timers keep the test process alive and hide a failure.
     }
-    for (const good of VALID_CLUSTER_OBJECTS) cluster.put(good)
-    await cluster.waitForIdle()
-    assert.deepEqual(cluster.listProblems(), [])
-    for (const [key, addresses] of cluster.snapshotAddresses()) {
-      assert.equal(parseAssignedIps(addresses).length, 1, `${key} must have an address again`)
-    }
-    await cluster.stop()
   })
   await fc.assert(property, { numRuns: RUNS, seed: SEED, endOnFailure: false })
 })
