@@ -135,7 +135,7 @@ test('the speaker records an addressConflict event with the MAC of an external h
     const [event] = events.values()
     assert.match(
       String(getNestedField(event, 'message')),
-      new RegExp(`^Another host \\(${EXTERNAL_HOST_MAC}\\) .* Node node-1 has seen it on interface eth0`),
+      new RegExp(`^Another host \\(${EXTERNAL_HOST_MAC}\\) .* Node node-1 has seen that host on interface eth0`),
     )
     assert.equal(getNestedField(event, 'type'), 'Warning')
     const { metadata } = await fixture.server.client.get('/api/v1/namespaces/default/services/web')
