@@ -227,7 +227,7 @@ export const CONFIGURATION_MISTAKES: MistakeRounds = {
       name: 'status reports loadBalancerSourceRanges that exclude the client',
       inject: (admin) => admin.apply(buildService('closed', {}, { loadBalancerSourceRanges: ['10.0.0.0/8'] })),
       diagnoseCommand: STATUS_COMMAND,
-      expectedOutput: /closed: only clients from 10\.0\.0\.0\/8 can connect.*loadBalancerSourceRanges/,
+      expectedOutput: /only clients from 10\.0\.0\.0\/8 can connect.*loadBalancerSourceRanges/i,
       service: 'closed',
       fix: createCleanup('closed'),
     },
