@@ -23,7 +23,7 @@ test('a speaker announces while another process uses its BFD mesh and metrics po
   await fixture.startAll({ flags: ['--port=7472'] })
   const prober = await startArpProber(fixture, fixture.findAddressesByRanking(['node-1'], 3))
   await prober.waitForSoleOwner(fixture.getMac('node-1'))
-  const conflicts = fixture.speaker('node-1').log.matchAll(/"msg":"port (\S+) .*"code":"hostPortInUse"/g)
+  const conflicts = fixture.speaker('node-1').log.matchAll(/"msg":"Port (\S+) .*"code":"hostPortInUse"/g)
   assert.deepEqual(
     Array.from(conflicts, ([, port]) => port),
     ['7472/TCP', '7947/UDP'],
