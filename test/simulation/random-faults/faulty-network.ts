@@ -30,6 +30,8 @@ export type FaultyNetworkOptions = Readonly<{
 export class FaultyNetwork {
   readonly #options: FaultyNetworkOptions
   readonly #faults = new Set<NetworkFault>()
+  /** The machines that were paused or had no carrier at the last refresh. */
+  #silentMachines: readonly Machine[] = []
   #lastOutageEndMs = -Infinity
   #needsPeriodicRepair = false
 
@@ -86,7 +88,19 @@ export class FaultyNetwork {
     }
     for (const applyFault of this.#faults) applyFault(network)
 
+    this.#recordReturningMachines()
     onChange()
+  }
+
+  /** A pause or a loss of carrier interrupts BFD as a network fault does, so its end also causes a catch-up. */
+  #recordReturningMachines(): void {
+    const { machines, clock } = this.#options
+    const silentMachines = machines.filter(({ state, conditions }) => state === 'paused' || !conditions.hasCarrier)
+
+    const hasOneReturned = this.#silentMachines.some((machine) => !silentMachines.includes(machine))
+    if (hasOneReturned) this.#lastOutageEndMs = clock.monotonicMs()
+
+    this.#silentMachines = silentMachines
   }
 
   async #disturb(fault: NetworkFault, durationMs: number): Promise<void> {
