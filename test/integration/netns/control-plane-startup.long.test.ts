@@ -195,11 +195,11 @@ suite('a starting control-plane speaker', { concurrency: 4 }, () => {
     node.startPod()
     const speaker = node.getProcess('speaker')
     for (const port of [metrics, proxy, memberlist]) {
-      await speaker.waitForLog(`"msg":"port ${port}`, 20_000)
+      await speaker.waitForLog(`"msg":"Port ${port}`, 20_000)
       await node.stop('SIGKILL', [`port-${port}`])
     }
     const messages = await node.waitForPhase('Active', 'portInUse', 'portInUse')
-    assert.match(messages, /port 7951\/UDP.*--l2-bfd-port.*\n.*port 17474\/TCP.*--health-probe-port/)
+    assert.match(messages, /Port 7951\/UDP.*--l2-bfd-port.*\n.*Port 17474\/TCP.*--health-probe-port/)
     await node.waitForAnswer(node)
     node.assertCleanLog()
     assert.doesNotMatch(speaker.log, /Helm: speaker\./)
