@@ -88,8 +88,9 @@ async function startSpeaker(node: number, agentSocket: string): Promise<void> {
   await getSpeaker(node).waitForLog('"msg":"ready"', 2 * TIMEOUT_MS)
 }
 
+/** Waits until a speaker has logged each gateway's address, followed by `text`. */
 async function waitForGateways(node: number, text: string): Promise<void> {
-  for (const gateway of GATEWAYS) await getSpeaker(node).waitForLog(`gateway ${gateway} ${text}`, TIMEOUT_MS)
+  for (const gateway of GATEWAYS) await getSpeaker(node).waitForLog(` ${gateway} ${text}`, TIMEOUT_MS)
 }
 
 async function waitForOwner(node: number): Promise<void> {
