@@ -295,7 +295,9 @@ test("helm upgrade leaves PowerDNS, HAProxy, their keys and the balancer's Globa
 })
 
 const mentionsHaproxy = (one: Manifest | undefined) =>
-  /\ncannot update HAProxy.*: Pod balancer-/.test(String(getNestedField(getReadyCondition(one), 'message')))
+  /\nThe fleet controller cannot update HAProxy.*: Pod balancer-/.test(
+    String(getNestedField(getReadyCondition(one), 'message')),
+  )
 
 test('GlobalServices report an undelegated zone and unreachable HAProxy and PowerDNS Pods', async () => {
   balancer.signal('SIGKILL')
