@@ -130,7 +130,7 @@ test('the address of an NGINX Gateway Fabric Service is not allocated to other S
   await createGateway(ADDRESSED, 'cilium', { by: 'cilium', ip: '192.0.2.83' })
   await waitForAnnounced('cilium', '192.0.2.65') // It gets the next free address, because only Cilium reads its annotation.
   assert.equal(await getsArpReply(tap, '192.0.2.64'), false)
-  assert.ok(runExplain('service', 'nginx').includes(`add "${NGINX_CLASS}" to spec.announceClasses`))
+  assert.ok(runExplain('service', 'nginx').includes(`Add "${NGINX_CLASS}" to spec.announceClasses`))
   assert.match(runExplain('address', '192.0.2.64'), /default\/nginx has it/)
 })
 
@@ -162,8 +162,14 @@ test("with the guide's pool, Envoy and NGINX Gateway addresses are announced, an
 
 test('a Gateway that requests the address of another Service does not displace it, and both get a warning event', async () => {
   await createGateway(ADDRESSED, 'late', { by: 'nginx', ip: '192.0.2.81' })
-  assert.match(await waitForWarning('late', 'DuplicateAddress'), /^default\/istio has 192\.0\.2\.81 in its status/)
-  assert.match(await waitForWarning('istio', 'DuplicateAddress'), /^default\/late has 192\.0\.2\.81 in its status/)
+  assert.match(
+    await waitForWarning('late', 'DuplicateAddress'),
+    /because default\/istio has 192\.0\.2\.81 in its status/,
+  )
+  assert.match(
+    await waitForWarning('istio', 'DuplicateAddress'),
+    /because default\/late has 192\.0\.2\.81 in its status/,
+  )
   await waitForAnnounced('istio', '192.0.2.81')
   await server.client.delete(buildService('late'))
 })
