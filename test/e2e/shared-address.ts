@@ -113,7 +113,7 @@ async function assertSecondIsLeftOut(fixture: ConnectionForwardingFixture): Prom
   for (const pool of Object.keys(ADDRESSES)) {
     const selector = `--field-selector=type=Warning,reason=NotAnnounced,involvedObject.name=second-${pool}`
     const isWarned = async () =>
-      /on node-1 and node-2\. .* Pod affinity .*sharedIPOnOtherNodes/.test(
+      /limited to node-1 and node-2, .* Pod affinity .*sharedIPOnOtherNodes/.test(
         await runKubectl(fixture, 'get', 'events', selector),
       ) || undefined
     await pollUntil(isWarned, () => `second-${pool} has no warning`, E2E_TIMEOUT_MS)
