@@ -78,13 +78,17 @@ for (const [at, { host }] of agents.entries()) {
   )
 }
 
-/** Sets the speed of the links, and removes the forwarding rules. */
+/** Sets the speed of the links, and removes the forwarding rules and the conntrack entries. */
 export async function resetNetwork({ scale }: Network): Promise<void> {
   const queue = `root stab overhead ${FRAMING_BYTES} linklayer ethernet mpu ${MIN_FRAME_BYTES} tbf rate ${LINK_BITS_PER_S / scale} burst 64k latency 20ms`
   for (const [at, agent] of agents.entries()) {
     await run(['tc', '-n', agent.host, '-batch', '-'], `qdisc replace dev uplink ${queue}`)
     await run(['tc', '-n', 'router', '-batch', '-'], `qdisc replace dev port${at + 1}0 ${queue}`)
     await agent.reset(DEFAULT_PACKETS_PER_S / scale)
+
+    // A flood breaks moved connections, whose entries stay on their former node. Such an entry would capture the packets
+    // of a later client that happens to get the same source port.
+    await run(buildNetnsCommand(agent.host, 'conntrack', '--flush'))
   }
 }
 
