@@ -21,7 +21,7 @@ import { LAUNCHER, MetallbProcess } from '../../../framework/apiserver/metallb-p
 import { getNestedField } from '../../../framework/apiserver/nested-field.ts'
 import { buildEndpointSlice, buildService } from '../../../framework/apiserver/object-builders.ts'
 import { createScratchDirectory } from '../../../framework/apiserver/scratch-directory.ts'
-import { waitForObject } from '../../../framework/apiserver/wait-for-objects.ts'
+import { waitForObject, waitForObjects } from '../../../framework/apiserver/wait-for-objects.ts'
 import { createServerPod, mountControlKeys, startHaproxy } from '../../../framework/netns/control-port.ts'
 import { startBalancer } from '../../../framework/netns/haproxy.ts'
 import type { LoggedProcess } from '../../../framework/netns/logged-process.ts'
@@ -303,12 +303,14 @@ test('GlobalServices report an undelegated zone and unreachable HAProxy and Powe
   balancer.signal('SIGKILL')
   const message = await waitForReadyReason('shop', 'ZoneNotDelegated')
   assert.match(message, /^Clients cannot resolve lb\.example\.com: .* needs: lb\.example\.com\. 3600 IN NS /)
-  await waitForObject(
-    server.client,
-    { path: GLOBAL, name: 'web' },
-    mentionsHaproxy,
-    'web reports the unreachable HAProxy',
-  )
+
+  // A second problem changes only the condition's message, and such a change is written at most every 30 s.
+  await waitForObjects(server.client, GLOBAL, {
+    holds: (objects) => mentionsHaproxy(objects.get('web')),
+    what: 'web reports the unreachable HAProxy',
+    deadlineMs: 45_000,
+  })
+
   nameServers[1]?.signal('SIGKILL')
   assert.match(
     await waitForReadyReason('shop', 'DnsUnreachable'),
