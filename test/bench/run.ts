@@ -22,6 +22,8 @@ const { values: flags, positionals: names } = parseArgs({
     brief: { type: 'boolean', default: false },
     record: { type: 'boolean', default: false },
     folder: { type: 'string', default: 'bench' },
+    // A program that runs the command in its arguments. Each run of a benchmark goes through it.
+    wrapper: { type: 'string' },
   },
   allowPositionals: true,
 })
@@ -30,7 +32,9 @@ const FOLDER = join(ROOT, 'test', flags.folder)
 
 async function measure(file: string): Promise<readonly Measurement[]> {
   const env = buildBenchEnv(flags.record ? 'record' : flags.brief ? 'test' : 'bench')
-  const child = fork(join(import.meta.dirname, 'bench-subprocess.ts'), [join(FOLDER, file)], { env })
+  const launch = flags.wrapper === undefined ? {} : { execPath: flags.wrapper, execArgv: [process.execPath] }
+  const child = fork(join(import.meta.dirname, 'bench-subprocess.ts'), [join(FOLDER, file)], { env, ...launch })
+
   return await new Promise((resolve, reject) => {
     let measurements: readonly Measurement[] | undefined
     child.on('message', (message: readonly Measurement[]) => (measurements = message))
