@@ -1,0 +1,164 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Tests that a speaker announces no address that belongs to a peer: after its carrier returns, and during a drain. */
+import assert from 'node:assert/strict'
+import { type TestContext, test } from 'node:test'
+import { HANDOVER_MS } from '../../src/speaker/layer2/drain.ts'
+import { BFD_MESH_CONFIG, FAST_DETECTOR, type LinkSpec, SimSpeakerCluster } from '../framework/fake/speaker-cluster.ts'
+import type { SimSpeakerNode } from '../framework/fake/speaker-node.ts'
+import { readAnnouncedAddress } from './random-faults/client-network.ts'
+
+const NO_CARRIER = { name: 'eth0', carrier: false }
+const SECOND_LINK = { name: 'eth1', addresses: [{ address: '10.20.255.1', prefixBits: 16 }] }
+
+/** Starts a cluster, and waits until its first announcements and their rate limit have ended. */
+async function startQuietCluster(nodes: number, links: readonly LinkSpec[] = ['eth0']): Promise<SimSpeakerCluster> {
+  const cluster = await SimSpeakerCluster.startAll({ nodes, services: 40 }, { ...FAST_DETECTOR, links })
+  await cluster.advance(40_000)
+  return cluster
+}
+
+/** Returns a live set of the addresses that a node announces from now on. */
+function recordAnnouncements(node: SimSpeakerNode): ReadonlySet<string> {
+  const announced = new Set<string>()
+  node.neighborFastPath.onSend = (_, frame) => announced.add(readAnnouncedAddress(frame))
+  return announced
+}
+
+/** Makes real time pass so quickly that a speaker plans only three Services in one time slice. */
+function slowDownPlanning(t: TestContext): void {
+  let realMs = performance.now()
+  t.mock.method(performance, 'now', () => (realMs += 2))
+}
+
+/** Lets the BFD sessions expire and return, after which each speaker wants to announce its addresses again. */
+async function flapBfd(cluster: SimSpeakerCluster): Promise<void> {
+  cluster.network.onDatagram = ({ to }) => to.port === BFD_MESH_CONFIG.port
+  await cluster.advance(600)
+
+  cluster.network.onDatagram = () => false
+}
+
+for (const { name, links, linksDuringReset } of [
+  { name: 'its only card is reset', links: ['eth0'], linksDuringReset: [NO_CARRIER] },
+  { name: 'the driver of its only card is reloaded', links: ['eth0'], linksDuringReset: [] },
+  { name: 'one of its two cards is reset', links: ['eth0', SECOND_LINK], linksDuringReset: [NO_CARRIER, SECOND_LINK] },
+]) {
+  test(`a node that has claimed all addresses announces only its own after ${name}`, async (t) => {
+    const cluster = await startQuietCluster(3, links)
+    const node = cluster.getNode(0)
+    const own = cluster.listOwnedAddresses(node)
+
+    cluster.isolate(node)
+    await cluster.advance(30_000)
+    assert.deepEqual(cluster.listOwnedAddresses(node), cluster.ips)
+
+    cluster.setLinks(node, linksDuringReset)
+    await cluster.advance(10_000)
+
+    slowDownPlanning(t)
+    const announced = recordAnnouncements(node)
+    cluster.network.heal()
+    cluster.setLinks(node, links)
+    await cluster.advance(2000)
+
+    assert.deepEqual(announced, new Set(own))
+  })
+}
+
+test('a node whose carrier returns does not announce the addresses of a peer that has joined meanwhile', async () => {
+  const cluster = new SimSpeakerCluster({ nodes: 3, services: 40 })
+  await cluster.start([FAST_DETECTOR, FAST_DETECTOR])
+  const node = cluster.getNode(0)
+
+  cluster.isolate(node)
+  cluster.setLinks(node, [NO_CARRIER])
+  cluster.network.partition([node.address], ['10.0.0.3'])
+  await cluster.restart(2, FAST_DETECTOR)
+  await cluster.advance(10_000)
+
+  const announced = recordAnnouncements(node)
+  cluster.network.heal()
+  cluster.setLinks(node, ['eth0'])
+  await cluster.advance(2000)
+
+  assert.deepEqual(announced, new Set(cluster.listOwnedAddresses(node)))
+})
+
+for (const nodes of [1, 3]) {
+  test(`one of ${nodes} nodes announces within 100 ms of its carrier's return if no peer is missing`, async () => {
+    const cluster = await startQuietCluster(nodes)
+    const node = cluster.getNode(0)
+    const own = cluster.listOwnedAddresses(node)
+
+    cluster.isolate(node)
+    cluster.setLinks(node, [NO_CARRIER])
+    await cluster.advance(10_000)
+
+    const announced = recordAnnouncements(node)
+    cluster.network.heal()
+    cluster.setLinks(node, ['eth0'])
+    await cluster.advance(100)
+
+    assert.deepEqual(announced, new Set(own))
+  })
+}
+
+test('a node whose peer stays missing answers when its carrier returns, and announces 5 s later', async () => {
+  const cluster = await startQuietCluster(2)
+  const node = cluster.getNode(0)
+  cluster.crash(cluster.getNode(1))
+  await cluster.advance(10_000)
+  cluster.setLinks(node, [NO_CARRIER])
+  await cluster.advance(1000)
+
+  const announced = recordAnnouncements(node)
+  cluster.setLinks(node, ['eth0'])
+  await cluster.advance(4990)
+  assert.deepEqual(announced, new Set())
+  assert.deepEqual(cluster.listOwnedAddresses(node), cluster.ips)
+
+  await cluster.advance(20)
+  assert.deepEqual(announced, new Set(cluster.ips))
+})
+
+test('a node whose memberlist link keeps flapping still announces the addresses of a dead peer', async () => {
+  const cluster = await startQuietCluster(2, ['eth0', SECOND_LINK])
+  const node = cluster.getNode(0)
+  const announced = recordAnnouncements(node)
+
+  cluster.crash(cluster.getNode(1))
+  for (let flaps = 0; flaps < 8; flaps++) {
+    cluster.setLinks(node, [NO_CARRIER, SECOND_LINK])
+    await cluster.advance(1000)
+    cluster.setLinks(node, ['eth0', SECOND_LINK])
+    await cluster.advance(1000)
+  }
+
+  assert.deepEqual(announced, new Set(cluster.ips))
+})
+
+test('a drained node announces nothing, although its planning takes many time slices', async (t) => {
+  const cluster = await startQuietCluster(3)
+  const announced = recordAnnouncements(cluster.getNode(0))
+  slowDownPlanning(t)
+
+  cluster.setDrained(0)
+  await flapBfd(cluster)
+  await cluster.advance(HANDOVER_MS + 10_000)
+
+  assert.deepEqual(announced, new Set())
+})
+
+test('a drained node announces nothing if a peer dies during the handover, and another peer remains', async (t) => {
+  const cluster = await startQuietCluster(3)
+  const announced = recordAnnouncements(cluster.getNode(0))
+  slowDownPlanning(t)
+
+  cluster.setDrained(0)
+  await cluster.advance(500)
+  cluster.crash(cluster.getNode(2))
+  await cluster.advance(1000)
+
+  assert.deepEqual(announced, new Set())
+  assert.deepEqual(cluster.listOwnedAddresses(cluster.getNode(1)), cluster.ips)
+})
