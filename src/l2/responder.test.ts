@@ -239,12 +239,12 @@ test('L2Responder spreads the periodic announcements of 10,000 addresses evenly'
   }
 })
 
-test('L2Responder keeps replying but sends no announcements after stopAnnouncing', async () => {
+test('L2Responder keeps replying but sends no announcements during a hold', async () => {
   const { responder, links, sendArpRequest, sent, nextTick, clock } = setUp([link(1)], { repeatMs: 1000 })
   responder.set('ns/s', [buildClaim()])
   await nextTick()
   sent()
-  responder.stopAnnouncing()
+  responder.setHold('shutdown', true)
   clock.advance(10_000)
   links.replace([link(1), link(2)])
   responder.reannounce()
@@ -343,6 +343,7 @@ for (const { name, fields } of NO_NDP) {
     assert.deepEqual([sent(), sendSolicitation(1)], [[], []])
     assert.match(lines.at(-1) ?? '', /no interface can answer NDP for 2001:db8::1: eth1 (is|has|does) /)
     links.replace([buildIpv6Link()])
+    await nextTick()
     assert.deepEqual([sent(), sendSolicitation(1)], [ADVERTISED, ANSWERED])
   })
 }
@@ -417,6 +418,7 @@ for (const { name, before, after } of INTERFACE_RECOVERY_CASES) {
     clock.advance(9000)
     sent()
     links.replace(after)
+    await nextTick()
     assert.deepEqual(sent(), ROUND)
     assert.deepEqual(sendArpRequest(1), ['eth1 reply'])
   })

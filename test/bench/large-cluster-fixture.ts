@@ -77,6 +77,7 @@ export class LargeClusterFixture {
       onPlanned: noop,
       markAnnouncing: noop,
       configure: noop,
+      onAllPlanned: noop,
       close: noop,
       join: resolveImmediately,
       resync: resolveImmediately,

@@ -70,10 +70,10 @@ test('a node whose carrier returns does not announce the addresses of a peer tha
   await cluster.start([FAST_DETECTOR, FAST_DETECTOR])
   const node = cluster.getNode(0)
 
+  const newcomer = await cluster.addSpeaker(2, FAST_DETECTOR)
   cluster.isolate(node)
   cluster.setLinks(node, [NO_CARRIER])
-  cluster.network.partition([node.address], ['10.0.0.3'])
-  await cluster.restart(2, FAST_DETECTOR)
+  await cluster.runUntilSettled(newcomer.speaker.start())
   await cluster.advance(10_000)
 
   const announced = recordAnnouncements(node)

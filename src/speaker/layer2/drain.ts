@@ -27,6 +27,7 @@ export class Layer2DrainSequencer {
   readonly #clock: Clock
   readonly #onStep: (step: Layer2DrainStep) => void
   #isDrained = false
+  #isHandingOver = false
   /** Set while a drain or an undrain is in progress. */
   #timer: Timer | undefined
 
@@ -60,23 +61,39 @@ export class Layer2DrainSequencer {
     // This drain interrupts an undrain, during which this node has already attracted the traffic. A peer sends new
     // gratuitous ARP/NDP frames only for addresses that it has released first. The peers must therefore see this node
     // as undrained for a moment before the handover begins.
-    this.#onStep({ drained: false, isHandingOver: false })
+    this.#emit({ drained: false, isHandingOver: false })
     this.#timer = this.#clock.after(MIN_UNDRAINED_MS, () => this.#beginHandover())
   }
 
+  /** Ends the handover of a drain now, if one is in progress. */
+  cutDrainShort(): void {
+    if (this.#isDrained && this.#isHandingOver) this.#finish()
+  }
+
   #beginHandover(): void {
-    this.#onStep({ drained: true, isHandingOver: true })
     this.#timer = this.#clock.after(HANDOVER_MS, () => this.#finish())
+    this.#emit({ drained: true, isHandingOver: true })
   }
 
   #finish(): void {
+    this.#timer?.cancel()
     this.#timer = undefined
-    this.#onStep({ drained: this.#isDrained, isHandingOver: false })
+    this.#emit({ drained: this.#isDrained, isHandingOver: false })
+  }
+
+  #emit(step: Layer2DrainStep): void {
+    this.#isHandingOver = step.isHandingOver
+    this.#onStep(step)
   }
 
   /** Whether this node is to be drained, even if the handover has not begun or finished yet. */
   get isDrained(): boolean {
     return this.#isDrained
+  }
+
+  /** Whether the last step was a handover. */
+  get isHandingOver(): boolean {
+    return this.#isHandingOver
   }
 
   close(): void {

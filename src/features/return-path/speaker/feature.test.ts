@@ -207,7 +207,7 @@ test('ReturnPath sends no probe from a Service address once the speaker hands it
   await announce()
   await clock.advance(100)
   probes.length = 0
-  responder.stopAnnouncing()
+  responder.setHold('shutdown', true)
   await clock.advance(10_000)
   assert.deepEqual(probes, [])
 })
