@@ -106,3 +106,35 @@ test("--l2-failback has no effect while a MetalLB speaker is a member: all 150 o
     cluster.ips.map((ip) => legacy.electOwner(ip)),
   )
 })
+
+for (const way of ['stop', 'hang', 'sleep'] as const) {
+  for (const pauseMs of [12_000, 60_000]) {
+    test(`with manual failback, a node keeps its addresses when its only peer resumes after a ${way} of ${pauseMs} ms`, async () => {
+      const cluster = await SimSpeakerCluster.startAll({ nodes: 2, services: 12 }, MANUAL)
+      const survivor = cluster.getNode(0)
+      const own = cluster.listOwnedAddresses(survivor)
+      await cluster.advance(2000)
+
+      cluster[way](cluster.getNode(1))
+      await cluster.advance(pauseMs)
+      cluster.resume(cluster.getNode(1))
+
+      const hasLostAddress = () => own.some((ip) => !survivor.repliesToArp(ip))
+      assert.equal(await cluster.runUntil(hasLostAddress, 10_000), false)
+      assert.deepEqual(cluster.findOwnershipViolations(), [])
+    })
+  }
+}
+
+test('with manual failback, a node that has reached its gateway but neither of its peers reclaims no addresses', async () => {
+  const cluster = await SimSpeakerCluster.startAll({ nodes: 3, services: 12 }, MANUAL)
+  const addresses = cluster.nodes.map(({ address }) => address)
+  await cluster.advance(2000)
+
+  cluster.network.partition(addresses.slice(0, 1), addresses.slice(1))
+  await cluster.advance(20_000)
+  cluster.network.heal()
+  await cluster.advance(5000)
+
+  assert.deepEqual(listOwners(cluster), listHashWinners(cluster, ['node1', 'node2']))
+})
