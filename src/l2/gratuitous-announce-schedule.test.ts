@@ -3,6 +3,10 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { GratuitousAnnounceSchedule } from './gratuitous-announce-schedule.ts'
 
+const REPAIR = { rounds: 5, isUrgent: false }
+const ONE_ROUND = { rounds: 1, isUrgent: false }
+const ADDRESSES = Array.from({ length: 25 }, (_, index) => String(index))
+
 /** Returns the time and address of every round up to `until`, assuming a timer that always fires on time. */
 function collectRounds(schedule: GratuitousAnnounceSchedule, until = 20_000, from = 0): [number, string][] {
   const sent: [number, string][] = []
@@ -42,12 +46,12 @@ test('GratuitousAnnounceSchedule restarts the rounds of gratuitous announcements
   ])
 })
 
-test('GratuitousAnnounceSchedule.repeat adds one round of gratuitous announcements only if no rounds are pending', () => {
+test('GratuitousAnnounceSchedule does not let a single round replace the pending rounds of an address', () => {
   const schedule = new GratuitousAnnounceSchedule()
-  schedule.repeat('7', 100)
+  schedule.announce('7', 100, ONE_ROUND)
   assert.deepEqual(collectRounds(schedule), [[100, '7']])
   schedule.announce('7', 1000)
-  schedule.repeat('7', 1500)
+  schedule.announce('7', 1500, ONE_ROUND)
   assert.equal(collectRounds(schedule).length, 5)
 })
 
@@ -60,7 +64,7 @@ test('GratuitousAnnounceSchedule.cancel drops the remaining rounds of gratuitous
     [10, '8'],
   ])
   schedule.cancel('7')
-  assert.deepEqual(collectRounds(schedule, 1200), [[1110, '8']])
+  assert.deepEqual(collectRounds(schedule, 1400), [[1320, '8']])
 })
 
 test('GratuitousAnnounceSchedule returns a long list of addresses that are due for a gratuitous announcement in batches', () => {
@@ -82,11 +86,75 @@ test('GratuitousAnnounceSchedule does not send missed rounds of gratuitous annou
   schedule.announce('7', 0)
   schedule.takeDue(0, 1)
   assert.deepEqual(schedule.takeDue(4000, 1), ['7'])
-  assert.equal(schedule.nextMs(), 4550)
+  assert.equal(schedule.nextMs(), 5500)
 })
 
 test('GratuitousAnnounceSchedule returns no address before its next round of gratuitous announcements is due', () => {
   const schedule = new GratuitousAnnounceSchedule()
   schedule.announce('7', 100)
   assert.deepEqual(schedule.takeDue(99, 10), [])
+})
+
+/** Returns the addresses of each batch, by the time at which it is sent. */
+function collectBatches(schedule: GratuitousAnnounceSchedule): Map<number, string[]> {
+  const batches = Map.groupBy(collectRounds(schedule), ([atMs]) => atMs)
+
+  return new Map(batches.entries().map(([atMs, rounds]) => [atMs, rounds.map(([, ip]) => ip)]))
+}
+
+test('GratuitousAnnounceSchedule sends the first round of a move at once, and each later one in five batches', () => {
+  const schedule = new GratuitousAnnounceSchedule()
+  for (const ip of ADDRESSES) schedule.announce(ip, 0)
+
+  const batches = collectBatches(schedule)
+
+  const laterTimesMs = Array.from({ length: 20 }, (_, index) => 660 + index * 220)
+  assert.deepEqual([...batches.keys()], [0, ...laterTimesMs])
+  assert.deepEqual(batches.get(0), ADDRESSES)
+})
+
+test('GratuitousAnnounceSchedule puts each address first in one batch of a repair', () => {
+  const schedule = new GratuitousAnnounceSchedule()
+  for (const ip of ADDRESSES) schedule.announce(ip, 0, REPAIR)
+
+  const batches = collectBatches(schedule)
+
+  const firstAddresses = batches.values().map(([ip]) => ip)
+  assert.deepEqual(new Set(firstAddresses), new Set(ADDRESSES))
+  assert.equal(Math.max(...batches.keys()), 5280)
+})
+
+test('GratuitousAnnounceSchedule spreads a single round over less than 1.1 s', () => {
+  const schedule = new GratuitousAnnounceSchedule()
+  for (const ip of ADDRESSES) schedule.announce(ip, 0, ONE_ROUND)
+
+  assert.deepEqual([...collectBatches(schedule).keys()], [0, 220, 440, 660, 880])
+})
+
+test('GratuitousAnnounceSchedule lets addresses that have moved at different times share their batches', () => {
+  const schedule = new GratuitousAnnounceSchedule()
+  for (const [index, ip] of ADDRESSES.entries()) {
+    schedule.announce(ip, index * 1.5)
+    schedule.takeDue(index * 1.5, 1)
+  }
+
+  assert.equal(collectBatches(schedule).size, 20)
+})
+
+test('GratuitousAnnounceSchedule does not let a repair postpone the first round of a move', () => {
+  const schedule = new GratuitousAnnounceSchedule()
+  for (const ip of ADDRESSES) schedule.announce(ip, 0)
+  for (const ip of ADDRESSES) schedule.announce(ip, 0, REPAIR)
+
+  assert.deepEqual(schedule.takeDue(0, 100), ADDRESSES)
+})
+
+test('GratuitousAnnounceSchedule.cancel also drops an address from a batch that is being sent', () => {
+  const schedule = new GratuitousAnnounceSchedule()
+  for (const ip of ['7', '8', '9']) schedule.announce(ip, 0)
+  schedule.takeDue(0, 1)
+
+  schedule.cancel('8')
+
+  assert.deepEqual(schedule.takeDue(0, 100), ['9'])
 })
