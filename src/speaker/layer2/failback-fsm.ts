@@ -23,8 +23,11 @@ export type HoldDownState = Readonly<{
 }>
 
 export type HoldDownEvent =
-  /** `inherited` is the state of a crashed speaker of this node whose addresses have not moved. */
-  | Readonly<{ type: 'membersChanged'; inherited: FailbackState | undefined }>
+  /**
+   * `inherited` is the state of a crashed speaker of this node whose addresses have not moved. For
+   * `hasOutlivedOnlyPeer`, see `BfdFailureDetector`.
+   */
+  | Readonly<{ type: 'membersChanged'; inherited: FailbackState | undefined; hasOutlivedOnlyPeer: boolean }>
   /** The first plan is complete. */
   | Readonly<{ type: 'started'; hasOtherOwner: boolean }>
   /** Peers have taken over this node's addresses, or may do so. */
@@ -76,9 +79,10 @@ export function advanceHoldDown(
 
       // A node that has lost all peers may itself be cut off. It therefore begins a hold-down, which takes effect when
       // the peers reappear. If the peers really were dead, they return with a later epoch, and the hold-down has no
-      // effect.
+      // effect. A peer that was only frozen does not, so a node that knows that the fault was the peer's begins none.
       const hasLostAllPeers = next.isAlone && !state.isAlone
-      return withUpdatedPhase(hasLostAllPeers ? beginHoldDown(next) : next)
+      const mayBeCutOff = hasLostAllPeers && !event.hasOutlivedOnlyPeer
+      return withUpdatedPhase(mayBeCutOff ? beginHoldDown(next) : next)
     }
     case 'started': {
       // The initial hold-down continues only if another node owns an address and every peer honors hold-downs.

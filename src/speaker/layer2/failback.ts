@@ -37,7 +37,10 @@ export class FailbackController {
     this.#options = options
 
     speakerList.updateMetadata({ failback: this.#state.published })
-    speakerList.onChange(() => this.#dispatch({ type: 'membersChanged', inherited: speakerList.predecessor?.failback }))
+    speakerList.onChange(() => {
+      const { predecessor, hasOutlivedOnlyPeer } = speakerList
+      this.#dispatch({ type: 'membersChanged', inherited: predecessor?.failback, hasOutlivedOnlyPeer })
+    })
   }
 
   /**
