@@ -706,3 +706,12 @@ test('SwimMembership reports once that it was declared dead if it has refuted th
     [['score 1', 'alive! self 6'], [], ['declared dead by b'], []],
   )
 })
+
+test('SwimMembership reports that it was declared dead if it has changed its metadata before it reads the message', () => {
+  const membership = createMembership(null)
+  membership.setMeta(META)
+
+  const effects = membership.applyUpdate(buildDead('self', 5), NOW)
+
+  assert.deepEqual(formatEffects(effects), ['declared dead by b'])
+})

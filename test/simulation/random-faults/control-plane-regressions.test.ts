@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Histories of the API server's virtual IP (VIP) that run whichever seeds are selected. */
+import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { CONTROL_PLANE_SIMULATION } from './control-plane-simulation.ts'
 import { playHistory } from './history.ts'
@@ -50,3 +51,48 @@ test('ControlPlaneSpeaker announces again when gossip returns to a peer that has
     ],
   })
 })
+
+for (const { name, nodeCount, events } of [
+  {
+    name: 'its nftables agent has returned',
+    nodeCount: 3,
+    events: [{ fault: 'agentExit', afterMs: 0, durationMs: 9000, target: OWNER, variant: 0 }],
+  },
+  {
+    name: 'its nftables agent has returned during the handover',
+    nodeCount: 3,
+    events: [
+      { fault: 'sigstop', afterMs: 0, durationMs: 478, target: OWNER, variant: 0 },
+      { fault: 'agentExit', afterMs: 2200, durationMs: 2200, target: OWNER, variant: 0 },
+    ],
+  },
+  ...[9000, 40_000].map((durationMs) => ({
+    name: `a hang of ${durationMs} ms`,
+    nodeCount: 2,
+    events: [{ fault: 'hang', afterMs: 300, durationMs, target: OWNER, variant: 0 }],
+  })),
+  {
+    name: 'a hang during which its carrier has flapped',
+    nodeCount: 3,
+    events: [
+      { fault: 'hang', afterMs: 700, durationMs: 6700, target: OWNER, variant: 0 },
+      { fault: 'carrierLoss', afterMs: 1200, durationMs: 650, target: OWNER, variant: 0 },
+    ],
+  },
+  {
+    name: 'a loss of carrier during which its successor has shut down',
+    nodeCount: 3,
+    events: [
+      { fault: 'carrierLoss', afterMs: 500, durationMs: 3200, target: OWNER, variant: 0 },
+      { fault: 'shutdown', afterMs: 2800, durationMs: 700, target: OWNER, variant: 0 },
+    ],
+  },
+]) {
+  test(`ControlPlaneSpeaker does not take the VIP back after ${name}`, async () => {
+    const exceptions = new Set<string>()
+
+    await playHistory(CONTROL_PLANE_SIMULATION, { seed: 1, setup: { ...THREE_NODES, nodeCount }, events }, exceptions)
+
+    assert.deepEqual(exceptions, new Set())
+  })
+}

@@ -4,8 +4,11 @@ import assert from 'node:assert/strict'
 import * as fc from 'fast-check'
 import { ControlPlaneCluster, type ControlPlaneSetup } from './control-plane-cluster.ts'
 import { CONTROL_PLANE_FAULTS } from './control-plane-faults.ts'
+import { buildControlPlaneWatchRules } from './control-plane-watch.ts'
+import { FAST_REPAIR_MS } from './faulty-network.ts'
 import type { HistoryContext, Simulation } from './history.ts'
-import { assertRecovery, FAST_REPAIR_MS } from './layer2-invariants.ts'
+import { assertRecovery } from './layer2-invariants.ts'
+import { RouterWatch } from './router-watch.ts'
 
 /** After this time without a request, a passive node no longer counts the next one as repeated. */
 const REQUEST_FORGOTTEN_MS = 2000
@@ -29,7 +32,7 @@ export const CONTROL_PLANE_SEARCH = {
   simulation: CONTROL_PLANE_SIMULATION,
   setups: SETUPS,
   // BFD expires after 0.4 s. An API server is unresponsive after 1.25 s, and loses etcd after 2 s. A drain takes 3 s, an
-  // announcement 4.4 s, and a dead member is reaped after 30 s.
+  // announcement up to 5.5 s, and a dead member is reaped after 30 s.
   durationsMs: [300, 450, 700, 1300, 2200, 3000, 4500, 6500, 9000, 20_000, 40_000],
 }
 
@@ -41,19 +44,23 @@ function describeSetup({ nodeCount, family, rejectsProbes }: ControlPlaneSetup):
 
 async function startAndWatch(setup: ControlPlaneSetup, context: HistoryContext): Promise<ControlPlaneCluster> {
   const cluster = await ControlPlaneCluster.start(setup, context)
-  const watch = (): void => {
-    assertRouterPointsAtMajority(cluster)
-    cluster.clock.after(WATCH_INTERVAL_MS, watch)
-  }
 
-  watch()
+  const watch = new RouterWatch(buildControlPlaneWatchRules(cluster), context)
+  cluster.onChange = () => watch.update()
+
+  const checkMajority = (): void => {
+    assertRouterPointsAtMajority(cluster, context)
+    cluster.clock.after(WATCH_INTERVAL_MS, checkMajority)
+  }
+  checkMajority()
+
   return cluster
 }
 
 /** The VIP never fails back, so any node may be its owner. */
-async function checkInvariants(cluster: ControlPlaneCluster): Promise<void> {
+async function checkInvariants(cluster: ControlPlaneCluster, { recordException }: HistoryContext): Promise<void> {
   const { clock, clients, vip } = cluster
-  const { repairMs } = cluster.network
+  const repairMs = cluster.network.grantRepairTimeMs(recordException)
 
   await assertRecovery({ clock, clients, ips: [vip], repairMs })
   await assertOwnerIsNotPassive(cluster)
@@ -64,20 +71,20 @@ async function checkInvariants(cluster: ControlPlaneCluster): Promise<void> {
  * can serve. docs/reference/limits.md exempts two cases: API servers that reject the probes, and so are `AssumedReady`,
  * and a side on which too few speakers run.
  */
-function assertRouterPointsAtMajority(cluster: ControlPlaneCluster): void {
+function assertRouterPointsAtMajority(cluster: ControlPlaneCluster, { recordException }: HistoryContext): void {
   const { clock, clients, nodes, setup, vip } = cluster
   const stableMs = clock.monotonicMs() - cluster.lastChangeMs
-  if (stableMs < FAST_REPAIR_MS || setup.rejectsProbes) return
+  if (stableMs < FAST_REPAIR_MS) return
 
   const majority = nodes.filter(({ quorumLostMs }) => quorumLostMs === null)
   const speakers = majority.filter((node) => cluster.reachesClients(node))
-  if (speakers.length <= nodes.length / 2) return
-
   const canServe = speakers.some((node) => node.conditions.agent === 'running')
   const cached = clients.lookUp(vip)
-  const isInMajority = majority.some(({ name }) => name === cached)
+  if (!canServe || majority.some(({ name }) => name === cached)) return
 
-  assert.ok(isInMajority || !canServe, `the router sends ${vip} to ${cached}, which is cut off from the majority`)
+  if (setup.rejectsProbes) recordException('rejected probes')
+  else if (speakers.length <= nodes.length / 2) recordException('too few speakers')
+  else assert.fail(`the router sends ${vip} to ${cached}, which is cut off from the majority`)
 }
 
 /** The owner answers a client's first request. `assertRecovery` repeats its requests, which a passive node answers too. */

@@ -36,6 +36,8 @@ export type HistoryContext = Readonly<{
   seed: number
   /** Adds a sentence, such as "node1 loses power", to the journal that a failure prints. */
   note(sentence: string): void
+  /** Records that an invariant is relaxed for this history. README.md explains each exception under its name. */
+  recordException(name: string): void
 }>
 
 /** One kind of simulated cluster, with its faults and invariants. */
@@ -45,7 +47,7 @@ export type Simulation<Setup, Cluster> = Readonly<{
   start(setup: Setup, context: HistoryContext): Promise<Cluster>
   faults: Readonly<Record<string, Fault<Cluster>>>
   /** Watches the cluster after the last fault has ended. Throws an AssertionError if an invariant does not hold. */
-  checkInvariants(cluster: Cluster): Promise<void>
+  checkInvariants(cluster: Cluster, context: HistoryContext): Promise<void>
 }>
 
 /** A fault that lasts longer than this is stuck, for example on a speaker that never finishes its shutdown. */
@@ -62,10 +64,14 @@ export function pick<Choice>(choices: readonly Choice[], selector: number): Choi
   return choice
 }
 
-/** Plays a history. If an invariant does not hold, it throws an error that tells the history in plain words. */
+/**
+ * Plays a history, and adds the names of the exceptions that it needs to `exceptions`. If an invariant does not hold, it
+ * throws an error that tells the history in plain words.
+ */
 export async function playHistory<Setup, Cluster>(
   simulation: Simulation<Setup, Cluster>,
   { seed, setup, events }: History<Setup>,
+  exceptions = new Set<string>(),
 ): Promise<void> {
   const clock = new SimClock()
   const journal = [simulation.describeSetup(setup)]
@@ -73,14 +79,15 @@ export async function playHistory<Setup, Cluster>(
     const seconds = (clock.monotonicMs() / 1000).toFixed(1)
     journal.push(`${seconds.padStart(7)} s  ${sentence}`)
   }
+  const context = { clock, seed, note, recordException: (name: string) => void exceptions.add(name) }
 
   try {
-    const cluster = await simulation.start(setup, { clock, seed, note })
+    const cluster = await simulation.start(setup, context)
 
     await playFaults(simulation, cluster, { clock, events })
     note('all faults have ended')
 
-    await simulation.checkInvariants(cluster)
+    await simulation.checkInvariants(cluster, context)
   } catch (cause) {
     note(`FAILED: ${cause instanceof Error ? cause.message : String(cause)}`)
     throw new Error(journal.join('\n'), { cause })

@@ -59,6 +59,12 @@ export class WorkloadScheduler {
     }
   }
 
+  get hasPool(): boolean {
+    const { kind, metadata } = POOL
+
+    return this.#api.objects.has(`${kind}/${metadata.namespace}/${metadata.name}`)
+  }
+
   getPlacement(workload: Workload): PodPlacement {
     return this.#placements.get(workload) ?? { ready: [] }
   }

@@ -46,8 +46,11 @@ export function testRandomHistories<Setup, Cluster>(options: SearchOptions<Setup
   for (let first = seeds.first; first <= seeds.last; first += SEEDS_PER_TEST) {
     const last = Math.min(first + SEEDS_PER_TEST - 1, seeds.last)
 
-    test(`${title}: seeds ${first} to ${last}`, async () => {
-      for (let seed = first; seed <= last; seed++) await checkSeed(options, seed)
+    test(`${title}: seeds ${first} to ${last}`, async (t) => {
+      const exceptions: string[] = []
+      for (let seed = first; seed <= last; seed++) exceptions.push(...(await checkSeed(options, seed)))
+
+      for (const [name, uses] of Map.groupBy(exceptions, String)) t.diagnostic(`exception "${name}": ${uses.length}`)
     })
   }
 }
@@ -61,10 +64,14 @@ function parseSeedRange(text: string): Readonly<{ first: number; last: number }>
   return { first, last }
 }
 
-/** Plays the history of a seed. If it fails, throws an error with the shrunk history and the command that replays it. */
-async function checkSeed<Setup, Cluster>(options: SearchOptions<Setup, Cluster>, seed: number): Promise<void> {
+/**
+ * Plays the history of a seed, and returns the exceptions that it has needed. If it fails, throws an error with the
+ * shrunk history and the command that replays it.
+ */
+async function checkSeed<Setup, Cluster>(options: SearchOptions<Setup, Cluster>, seed: number): Promise<Set<string>> {
+  const exceptions = new Set<string>()
   const property = fc.asyncProperty(buildHistoryArbitrary(options), (history) =>
-    playHistory(options.simulation, history),
+    playHistory(options.simulation, history, exceptions),
   )
   const result = await fc.check(property, {
     seed,
@@ -74,7 +81,7 @@ async function checkSeed<Setup, Cluster>(options: SearchOptions<Setup, Cluster>,
     interruptAfterTimeLimit: SHRINK_TIME_LIMIT_MS,
     markInterruptAsFailure: true,
   })
-  if (!result.failed) return
+  if (!result.failed) return exceptions
 
   const { counterexample, errorInstance: error } = result
   assert.ok(counterexample && error instanceof Error, `seed ${seed} did not end within ${SHRINK_TIME_LIMIT_MS} ms`)

@@ -1,0 +1,40 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The rules by which router-watch.ts judges a history of the API server's virtual IP (VIP) while its faults last. */
+import { type ControlPlaneCluster, type ControlPlaneNode, HEALTHY } from './control-plane-cluster.ts'
+import type { FaultKind } from './fault-log.ts'
+import type { Failover, WatchRules } from './router-watch.ts'
+
+const FAILOVER_MS = 1000
+
+export function buildControlPlaneWatchRules(cluster: ControlPlaneCluster): WatchRules<ControlPlaneNode> {
+  return {
+    machines: cluster.nodes,
+    clients: cluster.clients,
+    hasDelayedFailback: true,
+    findFault: (node) => findFault(cluster, node),
+    listPendingFailovers: () => listPendingFailovers(cluster),
+    // The VIP has no preferred owner, so it never has a reason to leave a node without a fault.
+    isHarmful: () => true,
+  }
+}
+
+function findFault(cluster: ControlPlaneCluster, node: ControlPlaneNode): FaultKind | null {
+  const { state, conditions } = node
+
+  if (state === 'paused') return 'paused'
+  if (state !== 'running') return 'stopped'
+  if (!conditions.hasCarrier) return 'unplugged'
+  if (!cluster.delivers(node)) return 'blackholed'
+  if (cluster.network.isHit(node)) return 'partitioned'
+
+  const isHealthy = conditions.apiServer === HEALTHY.apiServer && conditions.agent === HEALTHY.agent
+  return isHealthy ? null : 'degraded'
+}
+
+function listPendingFailovers(cluster: ControlPlaneCluster): Failover<ControlPlaneNode>[] {
+  const { nodes, clients, vip } = cluster
+  const owner = nodes.find(({ name }) => name === clients.lookUp(vip))
+  const hasSuccessor = nodes.some((node) => node.state === 'running' && cluster.delivers(node))
+
+  return owner && !cluster.delivers(owner) && hasSuccessor ? [{ ip: vip, from: owner, limitMs: FAILOVER_MS }] : []
+}

@@ -1,0 +1,139 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Checks the two invariants that hold while the faults last: no harm to bystanders, and failover on time. README.md
+ * states them. The Layer 2 and the control-plane histories each supply their rules.
+ */
+import assert from 'node:assert/strict'
+import type { Timer } from '../../../src/lib/clock.ts'
+import type { ClientNetwork } from './client-network.ts'
+import { type FaultKind, FaultLog, isOutage } from './fault-log.ts'
+import { type Machine, PERIODIC_REPAIR_MS } from './faulty-network.ts'
+import type { HistoryContext } from './history.ts'
+
+/** A change of the router's neighbor cache. */
+export type Move<Node> = Readonly<{ ip: string; from: Node; to: Node }>
+
+/** An address whose entry names a failed node, although another node could serve it. */
+export type Failover<Node> = Readonly<{ ip: string; from: Node; limitMs: number }>
+
+/** What the invariants mean for one kind of cluster. */
+export type WatchRules<Node extends Machine> = Readonly<{
+  machines: readonly Node[]
+  clients: ClientNetwork
+  hasDelayedFailback: boolean
+  /** Returns the current fault of a machine, or null if it has none. */
+  findFault(node: Node): FaultKind | null
+  listPendingFailovers(): readonly Failover<Node>[]
+  /** Returns whether `from` should have kept the address, provided that it has had no fault. */
+  isHarmful(move: Move<Node>, faults: FaultLog): boolean
+  /** Returns whether two speakers cannot read each other's gossip. */
+  haveDifferentKeys?(a: Node, b: Node): boolean
+}>
+
+/** A fault can still delay a failover for this long after its end. */
+export const AFTERMATH_MS = 10_000
+/** The five rounds of an announcement end within this time. */
+const ROUNDS_MS = 5500
+
+/** Watches the router's neighbor cache. A violation is thrown from a timer, which ends the history. */
+export class RouterWatch<Node extends Machine> {
+  readonly #rules: WatchRules<Node>
+  readonly #context: HistoryContext
+  readonly #faults: FaultLog
+  /** The deadline of each pending failover, by address and failed node. */
+  readonly #deadlines = new Map<string, Timer>()
+  /** The machines that have been the only one without an outage, among three or more. */
+  readonly #loneSurvivors = new Set<Node>()
+
+  constructor(rules: WatchRules<Node>, context: HistoryContext) {
+    this.#rules = rules
+    this.#context = context
+    this.#faults = new FaultLog(context.clock)
+
+    rules.clients.onMove = ({ ip, from, to }) => {
+      this.update()
+      this.#checkBystander({ ip, from: this.#getMachine(from), to: this.#getMachine(to) })
+    }
+  }
+
+  /** Call it after each change of a machine or of the network. */
+  update(): void {
+    this.#recordFaults()
+    this.#updateDeadlines()
+  }
+
+  #recordFaults(): void {
+    const { machines, findFault } = this.#rules
+    for (const machine of machines) this.#faults.record(machine, findFault(machine))
+
+    const failed = machines.filter((machine) => isOutage(findFault(machine)))
+    const [survivor, ...others] = machines.filter((machine) => machine.state === 'running' && !failed.includes(machine))
+    if (survivor && others.length === 0 && failed.length >= 2) this.#loneSurvivors.add(survivor)
+  }
+
+  #updateDeadlines(): void {
+    const failovers = this.#rules.listPendingFailovers()
+    const pending = new Map(failovers.map((failover) => [`${failover.ip} ${failover.from.name}`, failover]))
+
+    for (const [key, deadline] of this.#deadlines) {
+      if (pending.has(key)) continue
+      deadline.cancel()
+      this.#deadlines.delete(key)
+    }
+    for (const [key, failover] of pending) {
+      if (!this.#deadlines.has(key)) this.#deadlines.set(key, this.#startDeadline(failover))
+    }
+  }
+
+  /** Failover on time. */
+  #startDeadline({ ip, from, limitMs }: Failover<Node>): Timer {
+    const { clock, recordException } = this.#context
+    const failedMs = clock.monotonicMs()
+
+    return clock.after(limitMs, () => {
+      const recentFaults = this.#faults.listSince(failedMs - AFTERMATH_MS)
+      const isOnlyFault = recentFaults.every(({ machine, beginMs }) => machine === from && beginMs >= failedMs)
+      assert.ok(!isOnlyFault, `the router still sends ${ip} to ${from.name}, which failed ${limitMs} ms ago`)
+
+      recordException('late failover beside another fault')
+    })
+  }
+
+  /** No harm to bystanders. */
+  #checkBystander(move: Move<Node>): void {
+    const { ip, from, to } = move
+    const { clock, recordException } = this.#context
+
+    const isBystander = this.#faults.listByMachine(from).length === 0
+    if (!isBystander || !this.#rules.isHarmful(move, this.#faults)) return
+
+    const exception = this.#findException(move)
+    if (exception) recordException(exception)
+    else clock.after(0, () => assert.fail(`${to.name} has taken ${ip} from ${from.name}, which has had no fault`))
+  }
+
+  #findException({ from, to }: Move<Node>): string | null {
+    const nowMs = this.#context.clock.monotonicMs()
+    const hasTakerHad = (wanted: FaultKind, withinMs: number) =>
+      this.#faults.listSince(nowMs - withinMs).some(({ machine, kind }) => machine === to && kind === wanted)
+
+    // The sides of a split brain may need the periodic join to find each other.
+    if (this.#rules.haveDifferentKeys?.(from, to) || hasTakerHad('partitioned', PERIODIC_REPAIR_MS))
+      return 'split brain'
+
+    // Nothing tells a node that its link passes frames again, so it finishes the rounds that it began while alone. A
+    // returning carrier does tell it.
+    const lastFault = this.#faults.listByMachine(to).findLast(({ kind }) => isOutage(kind))
+    const hasBlackholeJustEnded = lastFault?.kind === 'blackholed' && nowMs - lastFault.endMs <= ROUNDS_MS
+    if (hasBlackholeJustEnded) return 'remaining rounds'
+
+    // A node that loses several peers at once cannot tell their failure from a partition, so it holds itself down.
+    return this.#rules.hasDelayedFailback && this.#loneSurvivors.has(from) ? 'hold-down of a lone survivor' : null
+  }
+
+  #getMachine(name: string): Node {
+    const machine = this.#rules.machines.find((candidate) => candidate.name === name)
+    assert.ok(machine)
+    return machine
+  }
+}
