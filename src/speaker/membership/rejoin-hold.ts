@@ -48,7 +48,10 @@ export class RejoinHold {
     if (!this.#timer) return
 
     const hasCaughtUp = link.state === 'up' && this.#pendingCatchUps === 0
-    if (hasCaughtUp && speakerList.listMissing().length === 0) this.end()
+
+    // A peer that has been suspect since the outage may be declared dead at any moment, so it is not found yet.
+    const hasSuspectPeer = speakerList.listLivePeers().some(({ state }) => state === 'suspect')
+    if (hasCaughtUp && !hasSuspectPeer && speakerList.listMissing().length === 0) this.end()
   }
 
   end(): void {
