@@ -67,7 +67,7 @@ export class Layer2DrainSequencer {
 
   /** Ends the handover of a drain now, if one is in progress. */
   cutDrainShort(): void {
-    if (this.#isDrained && this.#isHandingOver) this.#finish()
+    if (this.isDraining) this.#finish()
   }
 
   #beginHandover(): void {
@@ -91,9 +91,9 @@ export class Layer2DrainSequencer {
     return this.#isDrained
   }
 
-  /** Whether the last step was a handover. */
-  get isHandingOver(): boolean {
-    return this.#isHandingOver
+  /** Whether the handover of a drain is in progress, and not that of an undrain. */
+  get isDraining(): boolean {
+    return this.#isDrained && this.#isHandingOver
   }
 
   close(): void {
