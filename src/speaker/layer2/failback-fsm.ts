@@ -25,9 +25,9 @@ export type HoldDownState = Readonly<{
 export type HoldDownEvent =
   /**
    * `inherited` is the state of a crashed speaker of this node whose addresses have not moved. For
-   * `hasOutlivedOnlyPeer`, see `BfdFailureDetector`.
+   * `hasOutlivedLastPeer`, see `SpeakerList`.
    */
-  | Readonly<{ type: 'membersChanged'; inherited: FailbackState | undefined; hasOutlivedOnlyPeer: boolean }>
+  | Readonly<{ type: 'membersChanged'; inherited: FailbackState | undefined; hasOutlivedLastPeer: boolean }>
   /** The first plan is complete. */
   | Readonly<{ type: 'started'; hasOtherOwner: boolean }>
   /** Peers have taken over this node's addresses, or may do so. */
@@ -81,7 +81,7 @@ export function advanceHoldDown(
       // the peers reappear. If the peers really were dead, they return with a later epoch, and the hold-down has no
       // effect. A peer that was only frozen does not, so a node that knows that the fault was the peer's begins none.
       const hasLostAllPeers = next.isAlone && !state.isAlone
-      const mayBeCutOff = hasLostAllPeers && !event.hasOutlivedOnlyPeer
+      const mayBeCutOff = hasLostAllPeers && !event.hasOutlivedLastPeer
       return withUpdatedPhase(mayBeCutOff ? beginHoldDown(next) : next)
     }
     case 'started': {

@@ -16,6 +16,11 @@ import { advanceHoldDown, type HoldDownEvent, INITIAL_HOLD_DOWN_STATE } from './
 /** Failback delay in milliseconds, or `manual`. With 0, a returning node takes its addresses back immediately. */
 export type FailbackDelay = number | 'manual'
 
+/** A process that resumes learns of its pause within this time. */
+const PAUSE_REPORT_DELAY_MS = 250
+/** The memberlist forgets a dead member after this time. */
+const FORGOTTEN_AFTER_MS = 30_000
+
 type FailbackControllerOptions = Readonly<{ node: string; failback: FailbackDelay; clock: Clock }>
 
 /** Drives failback-fsm.ts, and publishes the node's epoch and hold-down in its memberlist metadata. */
@@ -31,6 +36,7 @@ export class FailbackController {
   #listener: (findings: readonly Finding[]) => void = () => {}
   /** Number of memberlist resyncs in progress after a process pause. */
   #pendingResyncs = 0
+  #refutedMs = -Infinity
 
   constructor(speakerList: SpeakerList, options: FailbackControllerOptions) {
     this.#speakerList = speakerList
@@ -38,8 +44,8 @@ export class FailbackController {
 
     speakerList.updateMetadata({ failback: this.#state.published })
     speakerList.onChange(() => {
-      const { predecessor, hasOutlivedOnlyPeer } = speakerList
-      this.#dispatch({ type: 'membersChanged', inherited: predecessor?.failback, hasOutlivedOnlyPeer })
+      const { predecessor, hasOutlivedLastPeer } = speakerList
+      this.#dispatch({ type: 'membersChanged', inherited: predecessor?.failback, hasOutlivedLastPeer })
     })
   }
 
@@ -57,7 +63,11 @@ export class FailbackController {
   }
 
   /** Resyncs the memberlist after a process pause. Resolves when it is known whether this node was declared dead. */
-  async resync(): Promise<void> {
+  async resync(pausedMs: number): Promise<void> {
+    // The `dead` message may have been read just before the pause was reported. After a long pause, none comes.
+    const hasJustRefuted = this.#options.clock.monotonicMs() - this.#refutedMs < PAUSE_REPORT_DELAY_MS
+    if (hasJustRefuted || pausedMs > FORGOTTEN_AFTER_MS) this.returnAfterOutage()
+
     this.#pendingResyncs++
     try {
       await this.#speakerList.resync()
@@ -74,6 +84,7 @@ export class FailbackController {
    * pause. In any other case, the peers may have been cut off rather than this node.
    */
   onRefuted(): void {
+    this.#refutedMs = this.#options.clock.monotonicMs()
     if (this.#pendingResyncs > 0) this.returnAfterOutage()
   }
 
