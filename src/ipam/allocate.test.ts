@@ -619,7 +619,7 @@ const FAILURE_CASES: Readonly<{
     fields: {},
     code: 'noAvailablePool',
     message:
-      'There are no available IPs: no pool selects this Service. Pool a is restricted to namespaces other than default. Pool b does not select this Service: its serviceSelectors require other labels. Add a pool for this Service, or change the serviceAllocation of an existing pool.',
+      'There are no available IPs: no pool selects this Service. Pool a is restricted to namespaces other than default. Pool b does not select this Service: its serviceSelectors require other labels. Give the Service or its Namespace the labels that a pool selects, change the serviceAllocation of a pool, or add a pool.',
     waitsFor: [],
   },
   {
@@ -628,7 +628,7 @@ const FAILURE_CASES: Readonly<{
     fields: {},
     code: 'noAvailablePool',
     message:
-      'There are no available IPs: no pool selects this Service. Pool a has a serviceAllocation that selects nothing. Add a pool for this Service, or change the serviceAllocation of an existing pool.',
+      'There are no available IPs: no pool selects this Service. Pool a has namespaceSelectors that match the labels of no Namespace. Give the Service or its Namespace the labels that a pool selects, change the serviceAllocation of a pool, or add a pool.',
     waitsFor: [],
   },
   {
@@ -652,7 +652,7 @@ const FAILURE_CASES: Readonly<{
     fixture: { pools: [buildPool('b', '192.0.2.0/24', withServiceAllocation({ namespaces: ['x'] }))] },
     fields: requestPool('b'),
     code: 'poolNotForService',
-    message: 'Pool b is restricted to namespaces other than default.',
+    message: 'Pool b is restricted to namespaces other than default. Check the labels of the Service and its Namespace, or use another pool.',
     waitsFor: [],
   },
   {
@@ -660,7 +660,7 @@ const FAILURE_CASES: Readonly<{
     fixture: { pools: [buildPool('b', '192.0.2.0/24', withServiceAllocation({ namespaces: ['x', 'y'] }))] },
     fields: requestIps('192.0.2.9'),
     code: 'poolNotForService',
-    message: '192.0.2.9 belongs to pool b, which is restricted to namespaces other than default.',
+    message: '192.0.2.9 belongs to pool b, which is restricted to namespaces other than default. Check the labels of the Service and its Namespace, or use another pool.',
     waitsFor: [],
   },
   {
@@ -679,7 +679,7 @@ const FAILURE_CASES: Readonly<{
     },
     fields: withMetallbAnnotations({ 'address-pool': 'p', loadBalancerIPs: '192.0.2.5' }),
     code: 'poolNotForService',
-    message: '192.0.2.5 belongs to pool p, which does not select this Service: it requires label team=billing.',
+    message: '192.0.2.5 belongs to pool p, which does not select this Service: it requires label team=billing. Check the labels of the Service and its Namespace, or use another pool.',
     waitsFor: [],
   },
   {
@@ -710,7 +710,7 @@ const FAILURE_CASES: Readonly<{
     },
     fields: requestPool('p'),
     code: 'poolNotForService',
-    message: 'Pool p does not select this Service: its serviceSelectors require other labels.',
+    message: 'Pool p does not select this Service: its serviceSelectors require other labels. Check the labels of the Service and its Namespace, or use another pool.',
     waitsFor: [],
   },
   {

@@ -2,13 +2,16 @@
 /** Tests the commands between the power loss of a node and the time at which Kubernetes notices it. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { buildNodeObject, NAMESPACE } from '../../../test/framework/builders/model/kube-objects.ts'
+import { buildNodeObject, buildPeerObject, NAMESPACE } from '../../../test/framework/builders/model/kube-objects.ts'
 import {
   createDiagnosedCluster,
   publishReport,
   readClusterStatus,
 } from '../../../test/framework/fake/diagnosed-cluster.ts'
 import {
+  BFD_PROFILES,
+  BGP_PEERS,
+  BGP_SESSION_STATES,
   CONFIGURATION_STATES,
   LEASES,
   NODES,
@@ -19,6 +22,7 @@ import {
 import { runDoctor } from '../doctor.ts'
 import { runExplain } from '../explain/main.ts'
 import { runGet } from '../get/main.ts'
+import { runPeers } from '../peers/main.ts'
 import { runStatus } from './main.ts'
 
 const TABLE = { output: 'table' } as const
@@ -221,5 +225,33 @@ for (const { name, arrange, codes = ['speakerUnreachable'] } of LIVE_NODES) {
       findings.map(({ code }) => code),
       codes,
     )
+  })
+}
+
+for (const { bfdStatus, shown, deniesBfd } of [
+  { bfdStatus: 'up', shown: 'Unknown', deniesBfd: false },
+  { bfdStatus: 'N/A', shown: 'N/A', deniesBfd: true },
+]) {
+  test(`peers and explain show the BFD state ${bfdStatus} of a dead node as ${shown}`, async () => {
+    const fixture = new Fixture()
+    const { api, context } = fixture
+    if (bfdStatus === 'up') {
+      api.put(BFD_PROFILES, { metadata: { namespace: NAMESPACE, name: 'fast' }, spec: {} })
+      api.put(BGP_PEERS, buildPeerObject('tor', { peerAddress: '10.0.0.254', bfdProfile: 'fast' }))
+    }
+    for (const node of ['node-1', 'node-2', 'node-3']) {
+      fixture.announceByBgp(node)
+      api.put(BGP_SESSION_STATES, {
+        metadata: { namespace: NAMESPACE, name: `${node}-tor` },
+        status: { node, bgpPeer: 'tor', peer: '10.0.0.254', bgpStatus: 'Established', holdTime: '30s', bfdStatus },
+      })
+    }
+    fixture.report('node-1', ['node-3'])
+
+    const table = await fixture.print(() => runPeers(context, [], TABLE))
+    assert.ok(table.includes(`node-3 tor 10.0.0.254 Unknown ${shown}`), table)
+
+    const explanation = await fixture.print(() => runExplain(context, ['service', 'default/web'], TABLE))
+    assert.equal(explanation.includes('without BFD'), deniesBfd, explanation)
   })
 }

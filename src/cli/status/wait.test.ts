@@ -2,8 +2,10 @@
 /** Tests `status --wait` from its command line, against an in-memory API server. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { buildNodeObject, NAMESPACE } from '../../../test/framework/builders/model/kube-objects.ts'
 import type { FakeCommandContext } from '../../../test/framework/fake/cli-context.ts'
 import { createDiagnosedCluster } from '../../../test/framework/fake/diagnosed-cluster.ts'
+import { CONFIGURATION_STATES, DAEMON_SETS, NODES, PODS } from '../../kube/api-resources.ts'
 import { setCommandRunner } from '../commands/define-command.ts'
 import { createProgram, PLUGIN_NAME } from '../commands/program.ts'
 
@@ -88,3 +90,70 @@ test('status rejects --wait with --watch, and --timeout without --wait', async (
   assert.match(context.stderr, /^error: --timeout needs --wait/)
   assert.deepEqual(context.cluster.api.requests, [])
 })
+
+const SPEAKER_LABELS = { component: 'speaker' }
+
+/** Puts a speaker Pod that has just been created on a node. */
+function putNewSpeaker({ cluster, clock }: FakeCommandContext, node: number, stage: 'creating' | 'running' | 'ready') {
+  const creationTimestamp = new Date(clock.wallMs()).toISOString()
+  const state = stage === 'creating' ? { waiting: { reason: 'ContainerCreating' } } : { running: {} }
+  cluster.api.put(PODS, {
+    metadata: { namespace: NAMESPACE, name: `speaker-${node}`, labels: SPEAKER_LABELS, creationTimestamp },
+    spec: { nodeName: `node-${node}` },
+    status: {
+      phase: stage === 'creating' ? 'Pending' : 'Running',
+      conditions: [{ type: 'Ready', status: stage === 'ready' ? 'True' : 'False' }],
+      containerStatuses: [{ name: 'speaker', state }],
+    },
+  })
+}
+
+/** Returns a healthy cluster to which node-2 has been added, without a speaker Pod. */
+function createGrownCluster(nodeChanges: object = {}): FakeCommandContext {
+  const context = createDiagnosedCluster()
+  const { api } = context.cluster
+  api.put(NODES, buildNodeObject('node-2'))
+  api.patch(NODES, { name: 'node-2' }, nodeChanges)
+  api.put(CONFIGURATION_STATES, { metadata: { namespace: NAMESPACE, name: 'speaker-node-2' } })
+
+  const managedFields = [{ time: new Date(context.clock.wallMs()).toISOString() }]
+  api.put(DAEMON_SETS, {
+    metadata: { namespace: NAMESPACE, name: 'speaker', managedFields },
+    spec: { template: { metadata: { labels: SPEAKER_LABELS } } },
+    status: { observedGeneration: 1, desiredNumberScheduled: 2 },
+  })
+  return context
+}
+
+for (const stage of ['missing', 'creating', 'running'] as const) {
+  test(`status --wait waits until a speaker whose Pod is ${stage} is ready, although status exits with 0`, async () => {
+    const context = createGrownCluster()
+    if (stage !== 'missing') putNewSpeaker(context, 2, stage)
+    context.clock.after(7000, () => putNewSpeaker(context, 2, 'ready'))
+    assert.equal((await runWithFlags(context)).status, 0)
+
+    assert.deepEqual(await runWithFlags(context, '--wait'), { status: 0, elapsedMs: 8000 })
+    assert.deepEqual(context.progress, ['Waiting: A speaker is starting on node-2.'])
+    assert.match(context.stdout, /2 of 2 can announce/)
+  })
+}
+
+test('status --wait exits with 1 if the only speaker is still starting at the timeout', async () => {
+  const context = createDiagnosedCluster()
+  putNewSpeaker(context, 1, 'running')
+
+  assert.deepEqual(await runWithFlags(context, '--wait', '--timeout=5s'), { status: 1, elapsedMs: 5000 })
+  assert.match(context.stderr, /^Timed out/)
+})
+
+for (const [name, changes] of Object.entries({
+  drained: { metadata: { annotations: { 'metallb.io/drain': 'kernel' } } },
+  cordoned: { spec: { unschedulable: true } },
+})) {
+  test(`status --wait does not wait for the speaker of a ${name} node`, async () => {
+    const context = createGrownCluster(changes)
+    putNewSpeaker(context, 2, 'creating')
+
+    assert.deepEqual(await runWithFlags(context, '--wait'), { status: 0, elapsedMs: 0 })
+  })
+}
