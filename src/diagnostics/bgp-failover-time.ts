@@ -2,7 +2,7 @@
 import { parseDuration } from '../model/config/duration.ts'
 import { DEFAULT_HOLD_TIME_MS, type Peer } from '../model/peer/peer.ts'
 import { buildFact, type ExplainFact } from './explain-response.ts'
-import type { BgpSessionStatusRow } from './status-response.ts'
+import { type BgpSessionStatusRow, UNKNOWN_SESSION_STATE } from './status-response.ts'
 
 type Session = Pick<BgpSessionStatusRow, 'bfd' | 'isLocal' | 'holdTime' | 'gracefulRestartTime'>
 
@@ -17,7 +17,7 @@ export function explainBgpFailoverTime(peer: Peer, sessions: readonly Session[])
   const durations = sessions.flatMap(({ bfd, holdTime = '', gracefulRestartTime = '' }) => {
     const holdMs = parseDuration(holdTime)
     const hasNegotiatedTimers = holdMs !== undefined
-    if (!hasNegotiatedTimers || bfd === 'up') return []
+    if (!hasNegotiatedTimers || bfd === 'up' || bfd === UNKNOWN_SESSION_STATE) return []
 
     return formatTime(holdMs, parseDuration(gracefulRestartTime))
   })

@@ -216,7 +216,7 @@ function checkProbeReplies(snapshot: ClusterSnapshot): CheckOutcome {
   for (const [check, rows] of Map.groupBy(snapshot.overview.services, (row) => row.check)) {
     const names = formatList(rows.map(({ service }) => service))
     if (check === 'pending') notChecked.push(`The ARP/NDP check of ${names} is still pending.`)
-    if (check === 'unverified') notChecked.push(`No other speaker can check the ARP/NDP replies for ${names}.`)
+    if (check === 'unverified') notChecked.push(`No other speaker has checked the ARP/NDP replies for ${names}.`)
   }
 
   if (l2Probe.ok === 0) return { notApplicable: 'no other node has reported a reply', notChecked }

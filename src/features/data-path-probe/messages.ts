@@ -19,7 +19,8 @@ export const DATA_PATH_FAILURE_LABELS: Readonly<Record<DataPathFailure, string>>
 
 const DATA_PATH_SKIP_LABELS: Readonly<Record<DataPathSkipReason, string>> = {
   noTcpPort: 'it has no TCP port',
-  noPeerOnLink: 'no other node shares a link with the announcing node',
+  // This also happens on a shared link, while the speakers have not found each other yet.
+  noPeerOnLink: 'no other speaker has reached the announcing node by ARP or NDP',
   sourceRanges: 'loadBalancerSourceRanges exclude the probing node',
   noReadyEndpoints: 'there is no ready endpoint',
   turnedOff: 'probes are turned off',

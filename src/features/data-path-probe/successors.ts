@@ -45,7 +45,7 @@ export function evaluateSuccessors(
     const path = `${service} through ${node}`
 
     if (outcome === 'noPeerOnLink') {
-      unchecked.push({ path, reason: 'the two nodes share no link' })
+      unchecked.push({ path, reason: 'the current node has not reached it by ARP or NDP' })
     } else if (isDataPathSkipReason(outcome)) {
       unchecked.push({ path, reason: describeSkipReason(outcome) })
     } else if (isDataPathFailure(outcome)) {

@@ -24,7 +24,7 @@ const SPEAKER_REPORTS = createSpeakerCheck({
 export const FORWARDING_CHECK: DoctorCheck = { ...SPEAKER_REPORTS, inputs: ['Node'], run: checkConnectionForwarding }
 
 function explainForwardingUnused({ overview, states }: ClusterSnapshot): string | null {
-  return states && !overview.connectionForwarding ? 'no running speaker has connection forwarding on' : null
+  return states && !overview.connectionForwarding ? 'no running speaker reports that it forwards connections' : null
 }
 
 /**

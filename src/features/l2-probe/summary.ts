@@ -66,7 +66,7 @@ export function createProbeResultMerger(
     const checks = new Set(row.addresses.map((ip) => getAddressCheck(ip, owner)))
     if (checks.has('pending')) return { check: 'pending', l2ProbeReason: explainPending(owner) }
     return checks.has('unverified')
-      ? { check: 'unverified', l2ProbeReason: 'no other speaker can probe it on that link' }
+      ? { check: 'unverified', l2ProbeReason: 'no other speaker has received a reply on that link' }
       : { check: 'ok' }
   }
 

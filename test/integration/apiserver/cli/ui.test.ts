@@ -131,7 +131,9 @@ test('the UI shows ARP/NDP probe results, indirectly reachable speakers and the 
   const page = await openPage(uiUrl)
   await page.locator('.problem', { hasText: relayed }).getByText('speakerIndirectOnly', { exact: true }).waitFor()
   await page.locator('#answer li', { hasText: '1 verified by ARP/NDP, 3 not verified yet' }).waitFor()
-  await page.locator('#answer li', { hasText: 'preserved on 1 of 3 nodes, 12 forwarded to another node' }).waitFor()
+  await page
+    .locator('#answer li', { hasText: 'preserved on 1 of 1 nodes, unknown on 2 more, 12 forwarded to another node' })
+    .waitFor()
   await page.locator('#service-list a.fine', { hasText: 'default/web' }).waitFor()
   await page.locator('#service-list a.quiet', { hasText: /default\/api.*worker-2, not verified yet/ }).waitFor()
   await page.close()
