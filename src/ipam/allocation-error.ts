@@ -186,7 +186,8 @@ export function createPoolMismatchError(
  */
 export function createPoolExcludesServiceError(pool: string, reason: string, ips: readonly Ip[] = []): AllocationError {
   const whose = ips.length > 0 ? `${ips.map(formatIp).join(' and ')} belongs to pool ${pool}, which` : `Pool ${pool}`
-  return { code: 'poolNotForService', message: `${whose} ${reason}.` }
+  const message = `${whose} ${reason}. Check the labels of the Service and its Namespace, or use another pool.`
+  return { code: 'poolNotForService', message }
 }
 
 /** Returns the error for a Service whose eligible pools do not contain an IP family that it needs. */
@@ -246,7 +247,7 @@ function joinPoolSentences(descriptions: readonly string[]): string {
 export function createNoAvailablePoolError(reasons: readonly string[]): AllocationError {
   return {
     code: 'noAvailablePool',
-    message: `There are no available IPs: no pool selects this Service. ${joinPoolSentences(reasons)}Add a pool for this Service, or change the serviceAllocation of an existing pool.`,
+    message: `There are no available IPs: no pool selects this Service. ${joinPoolSentences(reasons)}Give the Service or its Namespace the labels that a pool selects, change the serviceAllocation of a pool, or add a pool.`,
   }
 }
 
