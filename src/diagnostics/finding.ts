@@ -128,6 +128,12 @@ export function namesUnresponsiveNode({ code, group }: Finding): boolean {
   return code === 'speakerUnreachable' && group === 'nodes'
 }
 
+/** Reports whether a finding says why no controller runs. Such a finding is shown before the missing leader. */
+export function namesFailingController(finding: Finding): boolean {
+  const isAboutPods = finding.code === 'controllerNotReady' || getAffectedObjectNames(finding, 'Pod').length > 0
+  return isAboutPods && finding.severity === 'error' && finding.group === 'cluster'
+}
+
 /** Orders findings for display: errors, warnings, acknowledged warnings, notes. */
 export function compareFindings(a: Finding, b: Finding): number {
   return rankFinding(a) - rankFinding(b)

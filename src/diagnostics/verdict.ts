@@ -4,7 +4,14 @@
 import { formatPluralizedCount } from '../lib/plural.ts'
 import { formatList } from '../model/message-format.ts'
 import { computeExitStatus } from './exit-status.ts'
-import { type Finding, getAffectedObjectNames, namesUnresponsiveNode, needsAttention } from './finding.ts'
+import {
+  type Finding,
+  getAffectedObjectNames,
+  layOutFinding,
+  namesFailingController,
+  namesUnresponsiveNode,
+  needsAttention,
+} from './finding.ts'
 import { findNodesWithDeadSpeaker } from './speaker-liveness.ts'
 import {
   type DiagnosticInput,
@@ -70,7 +77,7 @@ function describeHealth(status: VerdictInput): string {
   return unchecked.length > 0 ? `${problems}, and some checks could not run` : problems
 }
 
-/** Names the dead nodes or a missing leader, because these explain most other symptoms. Other problems are counted. */
+/** Names the dead nodes, or a missing leader or its cause, which explain most symptoms. Other problems are counted. */
 function describeProblems({ findings, nodes }: VerdictInput): string {
   const problems = findings.filter(needsAttention)
 
@@ -87,7 +94,9 @@ function describeProblems({ findings, nodes }: VerdictInput): string {
   }
 
   if (problems.some(({ code }) => code === 'noLeader')) {
-    return `No controller is the leader${describeOtherProblems(problems.length - 1)}`
+    const cause = problems.find(namesFailingController)
+    const subject = cause ? layOutFinding(cause).heading.replace(/\.$/, '') : 'No controller is the leader'
+    return `${subject}${describeOtherProblems(problems.length - 1)}`
   }
 
   return `Found ${countBySeverity(problems)}`

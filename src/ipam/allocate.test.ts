@@ -652,7 +652,8 @@ const FAILURE_CASES: Readonly<{
     fixture: { pools: [buildPool('b', '192.0.2.0/24', withServiceAllocation({ namespaces: ['x'] }))] },
     fields: requestPool('b'),
     code: 'poolNotForService',
-    message: 'Pool b is restricted to namespaces other than default. Check the labels of the Service and its Namespace, or use another pool.',
+    message:
+      'Pool b is restricted to namespaces other than default. Check the labels of the Service and its Namespace, or use another pool.',
     waitsFor: [],
   },
   {
@@ -660,7 +661,8 @@ const FAILURE_CASES: Readonly<{
     fixture: { pools: [buildPool('b', '192.0.2.0/24', withServiceAllocation({ namespaces: ['x', 'y'] }))] },
     fields: requestIps('192.0.2.9'),
     code: 'poolNotForService',
-    message: '192.0.2.9 belongs to pool b, which is restricted to namespaces other than default. Check the labels of the Service and its Namespace, or use another pool.',
+    message:
+      '192.0.2.9 belongs to pool b, which is restricted to namespaces other than default. Check the labels of the Service and its Namespace, or use another pool.',
     waitsFor: [],
   },
   {
@@ -679,7 +681,8 @@ const FAILURE_CASES: Readonly<{
     },
     fields: withMetallbAnnotations({ 'address-pool': 'p', loadBalancerIPs: '192.0.2.5' }),
     code: 'poolNotForService',
-    message: '192.0.2.5 belongs to pool p, which does not select this Service: it requires label team=billing. Check the labels of the Service and its Namespace, or use another pool.',
+    message:
+      '192.0.2.5 belongs to pool p, which does not select this Service: it requires label team=billing. Check the labels of the Service and its Namespace, or use another pool.',
     waitsFor: [],
   },
   {
@@ -710,7 +713,8 @@ const FAILURE_CASES: Readonly<{
     },
     fields: requestPool('p'),
     code: 'poolNotForService',
-    message: 'Pool p does not select this Service: its serviceSelectors require other labels. Check the labels of the Service and its Namespace, or use another pool.',
+    message:
+      'Pool p does not select this Service: its serviceSelectors require other labels. Check the labels of the Service and its Namespace, or use another pool.',
     waitsFor: [],
   },
   {

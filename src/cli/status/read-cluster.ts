@@ -9,7 +9,7 @@ import {
 import type { StatusSources } from '../../cluster-state/diagnostics/status-sources.ts'
 import { fetchServiceEndpoints } from '../../cluster-state/service-endpoints.ts'
 import { readLastGoodConfigMap } from '../../daemon/last-good-configmap.ts'
-import { type Finding, namesUnresponsiveNode } from '../../diagnostics/finding.ts'
+import { type Finding, namesFailingController, namesUnresponsiveNode } from '../../diagnostics/finding.ts'
 import type { DoctorCheckResult, DoctorResponse } from '../../diagnostics/run-doctor-checks.ts'
 import type { StatusResponse } from '../../diagnostics/status-response.ts'
 import type { Clock } from '../../lib/clock.ts'
@@ -193,9 +193,10 @@ export async function buildClusterStatus({ sources, controller }: ClusterReading
   }
 }
 
-/** Inserts the finding about the missing leader after the findings about unresponsive nodes, which come first. */
+/** Inserts the finding about the missing leader after its possible causes: unresponsive nodes and failing controllers. */
 function insertNoLeaderFinding(findings: StatusResponse['findings']): StatusResponse['findings'] {
-  const position = findings.filter(namesUnresponsiveNode).length
+  const position =
+    findings.findLastIndex((finding) => namesUnresponsiveNode(finding) || namesFailingController(finding)) + 1
   return findings.toSpliced(position, 0, NO_LEADER_FINDING)
 }
 

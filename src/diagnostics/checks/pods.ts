@@ -5,7 +5,7 @@ import { formatPluralizedCount } from '../../lib/plural.ts'
 import { endSentence } from '../../lib/sentences.ts'
 import { DAEMON_TITLES } from '../access-problems.ts'
 import { ACCESS_PROBLEM_CODES } from '../catalogue.ts'
-import { createFinding, type Finding } from '../finding.ts'
+import { createFinding, type Finding, needsAttention } from '../finding.ts'
 import {
   buildTransitionNote,
   type ComponentPod,
@@ -112,8 +112,14 @@ export function checkControllerPods(
   const unready = pods.filter(({ isReady, failures }) => !isReady || failures.length > 0)
   const findings = unready.flatMap((pod) => checkControllerPod(pod, snapshot, { readiness, isAnyReady: ready > 0 }))
 
-  if (!workload || pods.length >= desired) return { findings, summary }
-  return { findings: [...findings, describeMissingPods(workload, { readiness, title }, snapshot.nowMs)], summary }
+  if (workload && pods.length < desired)
+    findings.push(describeMissingPods(workload, { readiness, title }, snapshot.nowMs))
+
+  // These findings then explain why no controller is the leader, and a cause is as severe as its consequence.
+  const isOutage = component === 'controller' && ready === 0 && !snapshot.overview.isLeader
+  const escalate = (finding: Finding): Finding =>
+    needsAttention(finding) ? { ...finding, severity: 'error' } : finding
+  return { findings: isOutage ? findings.map(escalate) : findings, summary }
 }
 
 /** Says why a Pod is not ready. `readiness` begins the message, as in `1 of 2 controllers is ready`. */
