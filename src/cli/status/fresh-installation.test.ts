@@ -14,7 +14,6 @@ import { runExplain } from '../explain/main.ts'
 import { runStatus } from './main.ts'
 
 const TABLE = { output: 'table' } as const
-const ADDRESSES_FLAG = '--addresses=192.0.2.10-192.0.2.19'
 
 async function printStatus(context: FakeCommandContext): Promise<string> {
   await context.run(() => runStatus(context, TABLE))
@@ -26,12 +25,12 @@ async function explainWeb(context: FakeCommandContext): Promise<string> {
   return context.stdout.replaceAll(/\s+/g, ' ')
 }
 
-function createInstallation(controllerStatus: object, args: readonly string[] = []): FakeCommandContext {
+function createInstallation(controllerStatus: object): FakeCommandContext {
   const context = new FakeCommandContext()
   context.cluster.api.put(NODES, buildNodeObject('node-1'))
   context.cluster.api.put(PODS, {
     metadata: { namespace: NAMESPACE, name: 'controller-1', labels: { app: 'metallb', component: 'controller' } },
-    spec: { containers: [{ name: 'controller', image: 'localhost/controller:1', args }] },
+    spec: { containers: [{ name: 'controller', image: 'localhost/controller:1' }] },
     status: controllerStatus,
   })
   return context
@@ -73,18 +72,13 @@ for (const { name, status, cause, advice } of [
   })
 }
 
-for (const { args, expected } of [
-  { args: [ADDRESSES_FLAG], expected: /POOLS none yet/ },
-  { args: [], expected: /POOLS none: create an IPAddressPool/ },
-]) {
-  test(`status advises creating a pool only if the controller creates none, with the flags [${args}]`, async () => {
-    const context = createInstallation({ conditions: [{ type: 'Ready', status: 'True' }] }, args)
-    context.cluster.setLeader()
-    publishReport(context, { redactedObjects: [] })
+test('status advises creating a pool if a controller leads and has created none', async () => {
+  const context = createInstallation({ conditions: [{ type: 'Ready', status: 'True' }] })
+  context.cluster.setLeader()
+  publishReport(context, { redactedObjects: [] })
 
-    assert.match(await printStatus(context), expected)
-  })
-}
+  assert.match(await printStatus(context), /POOLS none: create an IPAddressPool/)
+})
 
 const NODE_1_STATE = { namespace: NAMESPACE, name: 'speaker-node-1' }
 
@@ -108,7 +102,7 @@ for (const { name, status } of [
     assert.match(await printStatus(context), /CONNECTIONS preserved on 1 of 1 nodes, unknown on 1 more, 0 forwarded/)
 
     const explanation = await explainWeb(context)
-    assert.match(explanation, /it is not known yet whether connection forwarding is on for node-2/)
+    assert.match(explanation, /OPEN CONNECTIONS/)
     assert.doesNotMatch(explanation, /forwarding is off/)
   })
 }

@@ -278,26 +278,17 @@ function listLines(title: string, rest: readonly string[] = []): SectionSummary 
   return rest.length === 0 ? null : { title, summary: '', rest }
 }
 
-function summarizePools({
-  pools: rows,
-  configured,
-  unreadable,
-  isLeader,
-  createsPool,
-}: StatusResponse): SectionSummary {
+function summarizePools({ pools: rows, configured, unreadable, isLeader }: StatusResponse): SectionSummary {
   // Without valid pools, the last known good ones may still be in use. If those cannot be read, the pools are unknown.
   const unknownReason = unreadable?.Configuration ?? (configured ? undefined : unreadable?.LastGoodConfig)
   if (unknownReason) return { title: 'POOLS', summary: 'unknown' }
-  if (!configured && rows.length === 0) return { title: 'POOLS', summary: 'none in use' }
 
-  // A controller that does not run may have no Pod, so it may be unknown whether it will create a pool.
-  if (rows.length === 0) {
-    return { title: 'POOLS', summary: createsPool || !isLeader ? 'none yet' : 'none: create an IPAddressPool' }
-  }
+  // Advice must wait for a leader, which creates a pool itself if the Helm value `addresses` is set.
+  if ((!configured || !isLeader) && rows.length === 0) return { title: 'POOLS', summary: 'none in use' }
 
   const width = Math.max(0, ...rows.map(({ name }) => name.length))
   const rest = rows.flatMap((row) => renderPoolLines(row, width))
-  return { title: 'POOLS', summary: '', rest }
+  return { title: 'POOLS', summary: rows.length === 0 ? 'none: create an IPAddressPool' : '', rest }
 }
 
 function summarizeReservations({ reservations: rows }: StatusResponse): SectionSummary | null {

@@ -99,7 +99,6 @@ export function buildOverview({ view, cluster, leader, nowMs }: StatusSources): 
     warnings,
     nodes,
     pools: (configuration.model?.pools ?? []).map((pool) => buildPoolRow(pool, view)),
-    ...(rollout?.pods.some(({ createsPool }) => createsPool) && { createsPool: true }),
     services,
     sessions: liveSessions,
     conflicts: conflicts && filterCurrentConflicts(conflicts, services),

@@ -112,8 +112,9 @@ export function checkControllerPods(
   const unready = pods.filter(({ isReady, failures }) => !isReady || failures.length > 0)
   const findings = unready.flatMap((pod) => checkControllerPod(pod, snapshot, { readiness, isAnyReady: ready > 0 }))
 
-  if (workload && pods.length < desired)
+  if (workload && pods.length < desired) {
     findings.push(describeMissingPods(workload, { readiness, title }, snapshot.nowMs))
+  }
 
   // These findings then explain why no controller is the leader, and a cause is as severe as its consequence.
   const isOutage = component === 'controller' && ready === 0 && !snapshot.overview.isLeader

@@ -72,7 +72,7 @@ test('merged ARP/NDP probe results mark an address as verified only if the node 
 })
 
 for (const { name, ip = '::5', pending = 0, isUpstream = false, expected } of [
-  { name: 'only its owner can probe it', ip: '::3', expected: /no other speaker can probe/ },
+  { name: 'only its owner can probe it', ip: '::3', expected: /no other speaker has received a reply/ },
   { name: 'thousands of probes are queued', pending: 3000, expected: /the first probe is queued/ },
   { name: "only MetalLB's speaker is on its link", isUpstream: true, expected: /MetalLB's speaker announces it/ },
   { name: 'its prober is silent', expected: /no probe has run yet.*logs/ },

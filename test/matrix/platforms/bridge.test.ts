@@ -189,7 +189,10 @@ test("doctor --probe reports at once that nobody answers if the owner's switch p
 
 test("doctor reports no outage if only the probing node's switch port lacks the VLAN", async () => {
   await run(['ip', 'link', 'set', 'dmz-node-2', 'nomaster'])
-  assert.match(await pollUntil(findVerdict, () => 'doctor has no verdict', TIMEOUT_MS), /no other speaker can probe it/)
+  assert.match(
+    await pollUntil(findVerdict, () => 'doctor has no verdict', TIMEOUT_MS),
+    /no other speaker has received a reply/,
+  )
   assert.deepEqual(await checkClient(), [true, true])
 })
 
