@@ -118,9 +118,12 @@ export function checkControllerPods(
 
   // These findings then explain why no controller is the leader, and a cause is as severe as its consequence.
   const isOutage = component === 'controller' && ready === 0 && !snapshot.overview.isLeader
-  const escalate = (finding: Finding): Finding =>
-    needsAttention(finding) ? { ...finding, severity: 'error' } : finding
-  return { findings: isOutage ? findings.map(escalate) : findings, summary }
+  return { findings: isOutage ? findings.map(raiseToError) : findings, summary }
+}
+
+/** Turns a warning into an error. A note stays a note. */
+function raiseToError(finding: Finding): Finding {
+  return needsAttention(finding) ? { ...finding, severity: 'error' } : finding
 }
 
 /** Says why a Pod is not ready. `readiness` begins the message, as in `1 of 2 controllers is ready`. */
