@@ -17,12 +17,13 @@ import { findTruncatedSharingField } from './ip-sharing.ts'
  * request is fully known.
  */
 export function checkOversizedService(service: Service): AllocationError | null {
-  const field = findTruncatedField(service, 'metadata.labels') ?? findTruncatedSharingField(service)
+  const field = findTruncatedSharingField(service) ?? findTruncatedField(service, 'metadata.labels')
   if (field === undefined) return null
 
   const annotation = findCiliumSharing(service)?.key ?? 'allow-shared-ip'
   const alternative = field.startsWith('spec.') ? `, or remove the annotation ${annotation}` : ''
-  const message = `The Service gets no new address, because ${describeExceededFieldLimit(field)}. Make that field smaller${alternative}.`
+  const sharingEffect = field === 'metadata.labels' ? '' : ' and cannot share one'
+  const message = `The Service gets no new address${sharingEffect}, because ${describeExceededFieldLimit(field)}. Make that field smaller${alternative}.`
   return { code: 'objectTooLarge', message }
 }
 

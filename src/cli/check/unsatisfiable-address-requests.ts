@@ -146,6 +146,8 @@ export function findErrorField(service: Service, code: AllocationError['code']):
       return 'spec.clusterIP'
     case 'notEnoughClusterIPs':
       return 'spec.ipFamilyPolicy'
+    case 'objectTooLarge':
+      return '' // The message names the field, which may belong to the Namespace.
     case 'unknownPool':
     case 'poolMismatch':
       return findAnnotationField(service, 'address-pool') ?? ''

@@ -1,0 +1,20 @@
+// SPDX-License-Identifier: Apache-2.0
+import { ENDPOINT_SLICES, GLOBAL_SERVICES, NAMESPACES, SERVICES } from '../kube/api-resources.ts'
+import { ObjectTrimmer } from '../kube/trim-cached-objects.ts'
+import type { ManifestObjects } from '../manifests/merge-objects.ts'
+
+const SIZE_LIMITED_RESOURCES = [SERVICES, ENDPOINT_SLICES, NAMESPACES, GLOBAL_SERVICES]
+
+/**
+ * Truncates each object that exceeds a limit of `lib/cached-field-size-limits.ts` as the daemons' informers do, so that
+ * `check` and `simulate` reach the daemons' decisions. All other objects stay as they were written.
+ */
+export function applySizeLimits(manifests: ManifestObjects): ManifestObjects {
+  const trimmers = new Map(SIZE_LIMITED_RESOURCES.map((resource) => [resource.kind, new ObjectTrimmer(resource)]))
+
+  const entries = manifests.entries.map((entry) => {
+    const object = trimmers.get(entry.ref.kind)?.trim(entry.object)
+    return object?.metadata.truncated ? { ...entry, object } : entry
+  })
+  return { ...manifests, entries }
+}
