@@ -225,6 +225,34 @@ const CASES: readonly Readonly<{ name: string; run: (fixture: InformerFixture) =
     },
   },
   {
+    name: 'informer notices a restore during an outage although the server has passed its resourceVersion again',
+    run: async (fixture) => {
+      fixture.server.apply('lost')
+      await fixture.startSource()
+
+      fixture.server.injectError = failTimes(3, { status: 503 })
+      fixture.server.endWatches({ cut: true })
+      fixture.server.restore(fixture.server.version + 50)
+      fixture.server.apply('new')
+      await fixture.recorder.waitForApplied('new')
+
+      assert.deepEqual(fixture.recorder.drainEvents(), ['deleted lost', 'applied new'])
+    },
+  },
+  {
+    name: 'informer resumes its watch without relisting after a lost connection and two failed requests',
+    run: async (fixture) => {
+      await fixture.startSource()
+
+      fixture.server.injectError = failTimes(2, { status: 503 })
+      fixture.server.endWatches({ cut: true })
+      fixture.server.apply('a')
+      await fixture.recorder.waitForApplied('a')
+
+      assert.equal(fixture.server.requests.filter((what) => what === 'list').length, 1)
+    },
+  },
+  {
     name: 'informer backs off between lists when every watch fails with 410 Gone',
     run: async (fixture) => {
       await fixture.startSource()
