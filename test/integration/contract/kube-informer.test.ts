@@ -315,7 +315,7 @@ const CASES: readonly Readonly<{ name: string; run: (fixture: InformerFixture) =
       fixture.server.apply('a')
       await fixture.recorder.waitForApplied('a')
       assert.deepEqual(fixture.recorder.drainEvents(), ['applied a'])
-      assert.equal(fixture.server.requests.filter((what) => what === 'list').length, 1)
+      assert.equal(fixture.server.requests.filter((what) => what === 'list').length, 2, 'one relist after the outage')
       const waitedMs = fixture.clock.delays.reduce((sum, delay) => sum + delay, 0)
       assert(waitedMs > 300_000, `30 tries within ${waitedMs} ms`)
     },
