@@ -162,3 +162,46 @@ test('a drained node announces nothing if a peer dies during the handover, and a
   assert.deepEqual(announced, new Set())
   assert.deepEqual(cluster.listOwnedAddresses(cluster.getNode(1)), cluster.ips)
 })
+
+test('a drained node announces its former addresses again if their successor dies during the handover', async () => {
+  const cluster = await startQuietCluster(2)
+  cluster.setDrained(0)
+  await cluster.advance(500)
+
+  const announced = recordAnnouncements(cluster.getNode(0))
+  cluster.crash(cluster.getNode(1))
+  await cluster.advance(1500)
+
+  assert.deepEqual(announced, new Set(cluster.ips))
+})
+
+test('a drained node keeps answering for a slow successor, although another speaker stops during the handover', async () => {
+  const cluster = await startQuietCluster(3)
+  const node = cluster.getNode(0)
+  const own = cluster.listOwnedAddresses(node)
+
+  cluster.hang(cluster.getNode(1))
+  cluster.setDrained(0)
+  await cluster.advance(20)
+  await cluster.terminate(cluster.getNode(2))
+
+  assert.deepEqual(
+    own.filter((ip) => !node.repliesToArp(ip)),
+    [],
+  )
+})
+
+test('a node whose carrier returns waits at most 1 s for an API server that does not answer', async () => {
+  const cluster = new SimSpeakerCluster({ nodes: 1, services: 4 })
+  const source = { ...cluster.api.createClient(), refresh: () => new Promise<void>(() => {}) }
+  await cluster.start([{ source }])
+  const node = cluster.getNode(0)
+  cluster.setLinks(node, [NO_CARRIER])
+  await cluster.advance(10_000)
+
+  const announced = recordAnnouncements(node)
+  cluster.setLinks(node, ['eth0'])
+  await cluster.advance(1010)
+
+  assert.deepEqual(announced, new Set(cluster.ips))
+})
