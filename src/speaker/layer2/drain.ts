@@ -50,7 +50,7 @@ export class Layer2DrainSequencer {
     this.#timer?.cancel()
 
     if (!isAnnouncing) {
-      this.#finish()
+      this.finish()
       return
     }
     if (!isInterruptingUndrain) {
@@ -65,17 +65,13 @@ export class Layer2DrainSequencer {
     this.#timer = this.#clock.after(MIN_UNDRAINED_MS, () => this.#beginHandover())
   }
 
-  /** Ends the handover of a drain now, if one is in progress. */
-  cutDrainShort(): void {
-    if (this.isDraining) this.#finish()
-  }
-
   #beginHandover(): void {
-    this.#timer = this.#clock.after(HANDOVER_MS, () => this.#finish())
+    this.#timer = this.#clock.after(HANDOVER_MS, () => this.finish())
     this.#emit({ drained: true, isHandingOver: true })
   }
 
-  #finish(): void {
+  /** Ends the drain or undrain in progress, without waiting for the rest of its handover. */
+  finish(): void {
     this.#timer?.cancel()
     this.#timer = undefined
     this.#emit({ drained: this.#isDrained, isHandingOver: false })

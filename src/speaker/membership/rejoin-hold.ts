@@ -6,12 +6,14 @@
  */
 import type { L2Responder } from '../../l2/responder.ts'
 import { runInBackground } from '../../lib/background-task.ts'
-import type { Clock, Timer } from '../../lib/clock.ts'
+import { awaitWithTimeout, type Clock, type Timer } from '../../lib/clock.ts'
 import type { MemberlistLink } from './memberlist-link.ts'
 import type { SpeakerList } from './speaker-list.ts'
 
 /** A missing peer may really be dead, and this node must then announce its addresses. */
 const MAX_HOLD_MS = 5000
+/** Pods may have moved during the outage, but the API server may be unreachable for much longer. */
+const REFRESH_TIMEOUT_MS = 1000
 
 type RejoinHoldOptions = Readonly<{
   link: MemberlistLink
@@ -33,7 +35,7 @@ export class RejoinHold {
     this.#options = options
 
     options.link.onChange((state, before) => {
-      // Ending the hold of an unplugged node delays nothing, and gives its next return the full time.
+      // An unplugged node cannot announce anyway. The hold ends, so that its timeout restarts when the carrier returns.
       if (state === 'unplugged') this.end()
       else if (before !== 'up') this.#begin()
 
@@ -69,11 +71,11 @@ export class RejoinHold {
   }
 
   async #catchUp(): Promise<void> {
-    const { speakerList, refreshObjects } = this.#options
+    const { speakerList, refreshObjects, clock } = this.#options
     speakerList.joinMissing()
 
     this.#pendingCatchUps++
-    await Promise.all([speakerList.resync(), refreshObjects()])
+    await Promise.all([speakerList.resync(), awaitWithTimeout(clock, REFRESH_TIMEOUT_MS, refreshObjects())])
     this.#pendingCatchUps--
 
     // This leads to `onAllPlanned`, even if this node has missed nothing.
