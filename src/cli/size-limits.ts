@@ -14,7 +14,11 @@ export function applySizeLimits(manifests: ManifestObjects): ManifestObjects {
 
   const entries = manifests.entries.map((entry) => {
     const object = trimmers.get(entry.ref.kind)?.trim(entry.object)
-    return object?.metadata.truncated ? { ...entry, object } : entry
+    if (!object?.metadata.truncated) return entry
+
+    // The trimmer drops the age of an object that has no UID, as in a cleaned export. The allocator needs that age.
+    const metadata = { ...entry.object.metadata, ...object.metadata }
+    return { ...entry, object: { ...object, metadata } }
   })
   return { ...manifests, entries }
 }
