@@ -653,7 +653,7 @@ const FAILURE_CASES: Readonly<{
     fields: requestPool('b'),
     code: 'poolNotForService',
     message:
-      'Pool b is restricted to namespaces other than default. Check the labels of the Service and its Namespace, or use another pool.',
+      'Pool b is restricted to namespaces other than default. Change its serviceAllocation or the labels that it selects, or use another pool.',
     waitsFor: [],
   },
   {
@@ -662,7 +662,7 @@ const FAILURE_CASES: Readonly<{
     fields: requestIps('192.0.2.9'),
     code: 'poolNotForService',
     message:
-      '192.0.2.9 belongs to pool b, which is restricted to namespaces other than default. Check the labels of the Service and its Namespace, or use another pool.',
+      '192.0.2.9 belongs to pool b, which is restricted to namespaces other than default. Change its serviceAllocation or the labels that it selects, or use another pool.',
     waitsFor: [],
   },
   {
@@ -682,7 +682,7 @@ const FAILURE_CASES: Readonly<{
     fields: withMetallbAnnotations({ 'address-pool': 'p', loadBalancerIPs: '192.0.2.5' }),
     code: 'poolNotForService',
     message:
-      '192.0.2.5 belongs to pool p, which does not select this Service: it requires label team=billing. Check the labels of the Service and its Namespace, or use another pool.',
+      '192.0.2.5 belongs to pool p, which does not select this Service: it requires label team=billing. Change its serviceAllocation or the labels that it selects, or use another pool.',
     waitsFor: [],
   },
   {
@@ -714,7 +714,7 @@ const FAILURE_CASES: Readonly<{
     fields: requestPool('p'),
     code: 'poolNotForService',
     message:
-      'Pool p does not select this Service: its serviceSelectors require other labels. Check the labels of the Service and its Namespace, or use another pool.',
+      'Pool p does not select this Service: its serviceSelectors require other labels. Change its serviceAllocation or the labels that it selects, or use another pool.',
     waitsFor: [],
   },
   {

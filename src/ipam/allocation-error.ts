@@ -186,7 +186,7 @@ export function createPoolMismatchError(
  */
 export function createPoolExcludesServiceError(pool: string, reason: string, ips: readonly Ip[] = []): AllocationError {
   const whose = ips.length > 0 ? `${ips.map(formatIp).join(' and ')} belongs to pool ${pool}, which` : `Pool ${pool}`
-  const message = `${whose} ${reason}. Check the labels of the Service and its Namespace, or use another pool.`
+  const message = `${whose} ${reason}. Change its serviceAllocation or the labels that it selects, or use another pool.`
   return { code: 'poolNotForService', message }
 }
 
