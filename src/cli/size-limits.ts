@@ -17,7 +17,7 @@ export function applySizeLimits(manifests: ManifestObjects): ManifestObjects {
     if (!object?.metadata.truncated) return entry
 
     // The trimmer drops the age of an object that has no UID, as in a cleaned export. The allocator needs that age.
-    const metadata = { ...entry.object.metadata, ...object.metadata }
+    const metadata = { ...entry.object?.metadata, ...object.metadata }
     return { ...entry, object: { ...object, metadata } }
   })
   return { ...manifests, entries }

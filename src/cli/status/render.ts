@@ -283,7 +283,7 @@ function summarizePools({ pools: rows, configured, unreadable, isLeader }: Statu
   const unknownReason = unreadable?.Configuration ?? (configured ? undefined : unreadable?.LastGoodConfig)
   if (unknownReason) return { title: 'POOLS', summary: 'unknown' }
 
-  // Advice must wait for a leader, which creates a pool itself if the Helm value `addresses` is set.
+  // Without a leader, do not suggest creating a pool. The leader creates one if the Helm value `addresses` is set.
   if ((!configured || !isLeader) && rows.length === 0) return { title: 'POOLS', summary: 'none in use' }
 
   const width = Math.max(0, ...rows.map(({ name }) => name.length))

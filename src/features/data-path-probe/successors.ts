@@ -45,7 +45,7 @@ export function evaluateSuccessors(
     const path = `${service} through ${node}`
 
     if (outcome === 'noPeerOnLink') {
-      unchecked.push({ path, reason: 'the current node has not reached it by ARP or NDP' })
+      unchecked.push({ path, reason: 'the announcing node has received no ARP or NDP reply from that node' })
     } else if (isDataPathSkipReason(outcome)) {
       unchecked.push({ path, reason: describeSkipReason(outcome) })
     } else if (isDataPathFailure(outcome)) {

@@ -25,9 +25,9 @@ export type HoldDownState = Readonly<{
 export type HoldDownEvent =
   /**
    * `inherited` is the state of a crashed speaker of this node whose addresses have not moved. For
-   * `hasOutlivedLastPeer`, see `SpeakerList`.
+   * `isLastLossRemote`, see `SpeakerList`.
    */
-  | Readonly<{ type: 'membersChanged'; inherited: FailbackState | undefined; hasOutlivedLastPeer: boolean }>
+  | Readonly<{ type: 'membersChanged'; inherited: FailbackState | undefined; isLastLossRemote: boolean }>
   /** The first plan is complete. */
   | Readonly<{ type: 'started'; hasOtherOwner: boolean }>
   /** Peers have taken over this node's addresses, or may do so. */
@@ -79,9 +79,10 @@ export function advanceHoldDown(
 
       // A node that has lost all peers may itself be cut off. It therefore begins a hold-down, which takes effect when
       // the peers reappear. If the peers really were dead, they return with a later epoch, and the hold-down has no
-      // effect. A peer that was only frozen does not, so a node that knows that the fault was the peer's begins none.
+      // effect. But a peer that was only paused may keep its epoch, and would take this node's addresses. The hold-down is
+      // therefore skipped if the peer is known to be at fault.
       const hasLostAllPeers = next.isAlone && !state.isAlone
-      const mayBeCutOff = hasLostAllPeers && !event.hasOutlivedLastPeer
+      const mayBeCutOff = hasLostAllPeers && !event.isLastLossRemote
       return withUpdatedPhase(mayBeCutOff ? beginHoldDown(next) : next)
     }
     case 'started': {

@@ -19,7 +19,7 @@ export type FailbackDelay = number | 'manual'
 /** A process that resumes learns of its pause within this time. */
 const PAUSE_REPORT_DELAY_MS = 250
 /** The memberlist forgets a dead member after this time. */
-const FORGOTTEN_AFTER_MS = 30_000
+const DEAD_MEMBER_RETENTION_MS = 30_000
 
 type FailbackControllerOptions = Readonly<{ node: string; failback: FailbackDelay; clock: Clock }>
 
@@ -44,8 +44,8 @@ export class FailbackController {
 
     speakerList.updateMetadata({ failback: this.#state.published })
     speakerList.onChange(() => {
-      const { predecessor, hasOutlivedLastPeer } = speakerList
-      this.#dispatch({ type: 'membersChanged', inherited: predecessor?.failback, hasOutlivedLastPeer })
+      const { predecessor, isLastLossRemote } = speakerList
+      this.#dispatch({ type: 'membersChanged', inherited: predecessor?.failback, isLastLossRemote })
     })
   }
 
@@ -64,9 +64,10 @@ export class FailbackController {
 
   /** Resyncs the memberlist after a process pause. Resolves when it is known whether this node was declared dead. */
   async resync(pausedMs: number): Promise<void> {
-    // The `dead` message may have been read just before the pause was reported. After a long pause, none comes.
+    // The `dead` message may have been read just before the pause was reported. After a long pause, the peers
+    // have forgotten this node, and send none.
     const hasJustRefuted = this.#options.clock.monotonicMs() - this.#refutedMs < PAUSE_REPORT_DELAY_MS
-    if (hasJustRefuted || pausedMs > FORGOTTEN_AFTER_MS) this.returnAfterOutage()
+    if (hasJustRefuted || pausedMs > DEAD_MEMBER_RETENTION_MS) this.returnAfterOutage()
 
     this.#pendingResyncs++
     try {

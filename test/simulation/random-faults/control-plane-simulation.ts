@@ -4,11 +4,11 @@ import assert from 'node:assert/strict'
 import * as fc from 'fast-check'
 import { ControlPlaneCluster, type ControlPlaneSetup } from './control-plane-cluster.ts'
 import { CONTROL_PLANE_FAULTS } from './control-plane-faults.ts'
-import { buildControlPlaneWatchRules } from './control-plane-watch.ts'
+import { buildControlPlaneMonitorRules } from './control-plane-monitor.ts'
 import { FAST_REPAIR_MS } from './faulty-network.ts'
 import type { HistoryContext, Simulation } from './history.ts'
 import { assertRecovery } from './layer2-invariants.ts'
-import { RouterWatch } from './router-watch.ts'
+import { RouterMonitor } from './router-monitor.ts'
 
 /** After this time without a request, a passive node no longer counts the next one as repeated. */
 const REQUEST_FORGOTTEN_MS = 2000
@@ -16,7 +16,7 @@ const WATCH_INTERVAL_MS = 1000
 
 export const CONTROL_PLANE_SIMULATION: Simulation<ControlPlaneSetup, ControlPlaneCluster> = {
   describeSetup,
-  start: startAndWatch,
+  start: startAndMonitor,
   faults: CONTROL_PLANE_FAULTS,
   checkInvariants,
 }
@@ -42,11 +42,11 @@ function describeSetup({ nodeCount, family, rejectsProbes }: ControlPlaneSetup):
   return `A control plane of ${nodeCount} with an ${family} VIP, whose API servers ${probes} the health probes.`
 }
 
-async function startAndWatch(setup: ControlPlaneSetup, context: HistoryContext): Promise<ControlPlaneCluster> {
+async function startAndMonitor(setup: ControlPlaneSetup, context: HistoryContext): Promise<ControlPlaneCluster> {
   const cluster = await ControlPlaneCluster.start(setup, context)
 
-  const watch = new RouterWatch(buildControlPlaneWatchRules(cluster), context)
-  cluster.onChange = () => watch.update()
+  const monitor = new RouterMonitor(buildControlPlaneMonitorRules(cluster), context)
+  cluster.onChange = () => monitor.update()
 
   const checkMajority = (): void => {
     assertRouterPointsAtMajority(cluster, context)
@@ -60,7 +60,8 @@ async function startAndWatch(setup: ControlPlaneSetup, context: HistoryContext):
 /** The VIP never fails back, so any node may be its owner. */
 async function checkInvariants(cluster: ControlPlaneCluster, { recordException }: HistoryContext): Promise<void> {
   const { clock, clients, vip } = cluster
-  const repairMs = cluster.network.grantRepairTimeMs(recordException)
+  const { repairMs, slowRepairReasons } = cluster.network
+  for (const reason of slowRepairReasons) recordException(reason)
 
   await assertRecovery({ clock, clients, ips: [vip], repairMs })
   await assertOwnerIsNotPassive(cluster)

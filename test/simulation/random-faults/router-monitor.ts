@@ -17,7 +17,7 @@ export type Move<Node> = Readonly<{ ip: string; from: Node; to: Node }>
 export type Failover<Node> = Readonly<{ ip: string; from: Node; limitMs: number }>
 
 /** What the invariants mean for one kind of cluster. */
-export type WatchRules<Node extends Machine> = Readonly<{
+export type MonitorRules<Node extends Machine> = Readonly<{
   machines: readonly Node[]
   clients: ClientNetwork
   hasDelayedFailback: boolean
@@ -36,8 +36,8 @@ export const AFTERMATH_MS = 10_000
 const ROUNDS_MS = 5500
 
 /** Watches the router's neighbor cache. A violation is thrown from a timer, which ends the history. */
-export class RouterWatch<Node extends Machine> {
-  readonly #rules: WatchRules<Node>
+export class RouterMonitor<Node extends Machine> {
+  readonly #rules: MonitorRules<Node>
   readonly #context: HistoryContext
   readonly #faults: FaultLog
   /** The deadline of each pending failover, by address and failed node. */
@@ -45,7 +45,7 @@ export class RouterWatch<Node extends Machine> {
   /** The machines that have been the only one without an outage, among three or more. */
   readonly #loneSurvivors = new Set<Node>()
 
-  constructor(rules: WatchRules<Node>, context: HistoryContext) {
+  constructor(rules: MonitorRules<Node>, context: HistoryContext) {
     this.#rules = rules
     this.#context = context
     this.#faults = new FaultLog(context.clock)
@@ -114,11 +114,11 @@ export class RouterWatch<Node extends Machine> {
 
   #findException({ from, to }: Move<Node>): string | null {
     const nowMs = this.#context.clock.monotonicMs()
-    const hasTakerHad = (wanted: FaultKind, withinMs: number) =>
+    const hasNewOwnerHad = (wanted: FaultKind, withinMs: number) =>
       this.#faults.listSince(nowMs - withinMs).some(({ machine, kind }) => machine === to && kind === wanted)
 
     // The sides of a split brain may need the periodic join to find each other.
-    if (this.#rules.haveDifferentKeys?.(from, to) || hasTakerHad('partitioned', PERIODIC_REPAIR_MS))
+    if (this.#rules.haveDifferentKeys?.(from, to) || hasNewOwnerHad('partitioned', PERIODIC_REPAIR_MS))
       return 'split brain'
 
     // Nothing tells a node that its link passes frames again, so it finishes the rounds that it began while alone. A

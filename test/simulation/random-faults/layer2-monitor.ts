@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The rules by which router-watch.ts judges a Layer 2 history while its faults last. */
+/** The rules by which router-monitor.ts judges a Layer 2 history while its faults last. */
 import { type FaultKind, type FaultLog, isOutage } from './fault-log.ts'
 import { type Host, isForwardingConfigured, type Layer2Cluster } from './layer2-cluster.ts'
 import { type LiveNode, WORKLOADS } from './layer2-workloads.ts'
-import { AFTERMATH_MS, type Failover, type Move, type WatchRules } from './router-watch.ts'
+import { AFTERMATH_MS, type Failover, type MonitorRules, type Move } from './router-monitor.ts'
 
 /** The times of docs/concepts/failure-detection.md, and 250 ms for their rounding. */
 const FAST_FAILOVER_MS = 750
@@ -11,7 +11,7 @@ const FAILOVER_WITH_GRACE_MS = 5250
 /** A stopping speaker answers for at least this long, so its successor must have taken over by then. */
 const HANDOVER_MS = 500
 
-export function buildLayer2WatchRules(cluster: Layer2Cluster): WatchRules<Host> {
+export function buildLayer2MonitorRules(cluster: Layer2Cluster): MonitorRules<Host> {
   return {
     machines: cluster.hosts,
     clients: cluster.clients,
@@ -31,8 +31,8 @@ function findFault(cluster: Layer2Cluster, host: Host): FaultKind | null {
   if (state === 'paused') return 'paused'
   if (state !== 'running') return 'stopped'
   if (!cluster.hasCarrierToClients(host)) return 'unplugged'
-  if (!cluster.delivers(host)) return 'blackholed'
-  if (!conditions.hasCarrier || cluster.network.isHit(host)) return 'partitioned'
+  if (!cluster.isReachableFromRouter(host)) return 'blackholed'
+  if (!conditions.hasCarrier || cluster.network.hasFault(host)) return 'partitioned'
 
   const hasForwardingChanged = conditions.forwardsConnections !== isForwardingConfigured(host.index, cluster.setup)
   const isDegraded = conditions.isDrained || !conditions.isHealthy || !conditions.reachesApiServer
@@ -44,7 +44,8 @@ function listPendingFailovers(cluster: Layer2Cluster): Failover<Host>[] {
   if (!workloads.hasPool) return []
 
   // A paused speaker has not failed, because its kernel still delivers.
-  const hasFailed = (host: Host) => !cluster.delivers(host) || (host.state !== 'running' && host.state !== 'paused')
+  const hasFailed = (host: Host) =>
+    !cluster.isReachableFromRouter(host) || (host.state !== 'running' && host.state !== 'paused')
   const successors = nodes.filter((host) => host.state === 'running' && !hasFailed(host))
 
   return workloads.listExpectedOwners(successors.map(toLiveNode)).flatMap(({ ip, winner }) => {

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The rules by which router-watch.ts judges a history of the API server's virtual IP (VIP) while its faults last. */
+/** The rules by which router-monitor.ts judges a history of the API server's virtual IP (VIP) while its faults last. */
 import { type ControlPlaneCluster, type ControlPlaneNode, HEALTHY } from './control-plane-cluster.ts'
 import type { FaultKind } from './fault-log.ts'
-import type { Failover, WatchRules } from './router-watch.ts'
+import type { Failover, MonitorRules } from './router-monitor.ts'
 
 const FAILOVER_MS = 1000
 
-export function buildControlPlaneWatchRules(cluster: ControlPlaneCluster): WatchRules<ControlPlaneNode> {
+export function buildControlPlaneMonitorRules(cluster: ControlPlaneCluster): MonitorRules<ControlPlaneNode> {
   return {
     machines: cluster.nodes,
     clients: cluster.clients,
@@ -24,8 +24,8 @@ function findFault(cluster: ControlPlaneCluster, node: ControlPlaneNode): FaultK
   if (state === 'paused') return 'paused'
   if (state !== 'running') return 'stopped'
   if (!conditions.hasCarrier) return 'unplugged'
-  if (!cluster.delivers(node)) return 'blackholed'
-  if (cluster.network.isHit(node)) return 'partitioned'
+  if (!cluster.isReachableFromRouter(node)) return 'blackholed'
+  if (cluster.network.hasFault(node)) return 'partitioned'
 
   const isHealthy = conditions.apiServer === HEALTHY.apiServer && conditions.agent === HEALTHY.agent
   return isHealthy ? null : 'degraded'
@@ -34,7 +34,9 @@ function findFault(cluster: ControlPlaneCluster, node: ControlPlaneNode): FaultK
 function listPendingFailovers(cluster: ControlPlaneCluster): Failover<ControlPlaneNode>[] {
   const { nodes, clients, vip } = cluster
   const owner = nodes.find(({ name }) => name === clients.lookUp(vip))
-  const hasSuccessor = nodes.some((node) => node.state === 'running' && cluster.delivers(node))
+  const hasSuccessor = nodes.some((node) => node.state === 'running' && cluster.isReachableFromRouter(node))
 
-  return owner && !cluster.delivers(owner) && hasSuccessor ? [{ ip: vip, from: owner, limitMs: FAILOVER_MS }] : []
+  return owner && !cluster.isReachableFromRouter(owner) && hasSuccessor
+    ? [{ ip: vip, from: owner, limitMs: FAILOVER_MS }]
+    : []
 }
