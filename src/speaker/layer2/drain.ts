@@ -22,6 +22,16 @@ export const HANDOVER_MS = 3000
 /** Time in which the peers learn of an undrain, before a drain may follow it. */
 const MIN_UNDRAINED_MS = 1000
 
+const BASE_SHUTDOWN_HANDOVER_MS = 500
+const SHUTDOWN_HANDOVER_MS_PER_SERVICE = 0.5
+
+/** Returns how long a stopping speaker keeps replying while its peers plan and announce this many Services. */
+export function computeShutdownHandoverMs(serviceCount: number): number {
+  if (serviceCount === 0) return 0
+
+  return Math.min(BASE_SHUTDOWN_HANDOVER_MS + serviceCount * SHUTDOWN_HANDOVER_MS_PER_SERVICE, HANDOVER_MS)
+}
+
 /** Emits the steps of a make-before-break drain or undrain of this node's Layer 2 addresses. */
 export class Layer2DrainSequencer {
   readonly #clock: Clock

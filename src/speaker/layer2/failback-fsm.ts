@@ -25,7 +25,7 @@ export type HoldDownState = Readonly<{
 export type HoldDownEvent =
   /**
    * `inherited` is the state of a crashed speaker of this node whose addresses have not moved. For
-   * `isLastLossRemote`, see `SpeakerList`.
+   * `isLastLossRemote`, see `BfdFailureDetector`.
    */
   | Readonly<{ type: 'membersChanged'; inherited: FailbackState | undefined; isLastLossRemote: boolean }>
   /** The first plan is complete. */

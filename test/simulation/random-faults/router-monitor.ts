@@ -118,8 +118,8 @@ export class RouterMonitor<Node extends Machine> {
       this.#faults.listSince(nowMs - withinMs).some(({ machine, kind }) => machine === to && kind === wanted)
 
     // The sides of a split brain may need the periodic join to find each other.
-    if (this.#rules.haveDifferentKeys?.(from, to) || hasNewOwnerHad('partitioned', PERIODIC_REPAIR_MS))
-      return 'split brain'
+    const isPartitioned = hasNewOwnerHad('partitioned', PERIODIC_REPAIR_MS)
+    if (isPartitioned || this.#rules.haveDifferentKeys?.(from, to)) return 'split brain'
 
     // Nothing tells a node that its link passes frames again, so it finishes the rounds that it began while alone. A
     // returning carrier does tell it.
