@@ -73,7 +73,7 @@ const SUCCESSOR_CASES = [
     name: 'is out of reach',
     successor: 'noPeerOnLink',
     owner: ['ok'],
-    notChecked: /shop\/web through b after a failover: .*link/,
+    notChecked: /shop\/web through b after a failover: .*no ARP or NDP reply/,
   },
 ]
 for (const { name, successor, owner, failing = [], notChecked = /^$/ } of SUCCESSOR_CASES) {
