@@ -30,9 +30,14 @@ function findFault(cluster: Layer2Cluster, host: Host): FaultKind | null {
 
   if (state === 'paused') return 'paused'
   if (state !== 'running') return 'stopped'
+
+  // With two links, a fault between the speakers is a partition, whatever the state of the clients' link is.
+  const isCutOffFromPeers = !conditions.hasCarrier || cluster.network.hasFault(host)
+  if (isCutOffFromPeers && cluster.setup.linkCount === 2) return 'partitioned'
+
   if (!cluster.hasCarrierToClients(host)) return 'unplugged'
   if (!cluster.isReachableFromRouter(host)) return 'blackholed'
-  if (!conditions.hasCarrier || cluster.network.hasFault(host)) return 'partitioned'
+  if (isCutOffFromPeers) return 'partitioned'
 
   const hasForwardingChanged = conditions.forwardsConnections !== isForwardingConfigured(host.index, cluster.setup)
   const isDegraded = conditions.isDrained || !conditions.isHealthy || !conditions.reachesApiServer

@@ -6,7 +6,7 @@
 import assert from 'node:assert/strict'
 import type { Timer } from '../../../src/lib/clock.ts'
 import type { ClientNetwork } from './client-network.ts'
-import { type FaultKind, FaultLog, isOutage } from './fault-log.ts'
+import { type FaultKind, FaultLog, type FaultPeriod, isOutage } from './fault-log.ts'
 import { type Machine, PERIODIC_REPAIR_MS } from './faulty-network.ts'
 import type { HistoryContext } from './history.ts'
 
@@ -91,8 +91,11 @@ export class RouterMonitor<Node extends Machine> {
     const failedMs = clock.monotonicMs()
 
     return clock.after(limitMs, () => {
-      const recentFaults = this.#faults.listSince(failedMs - AFTERMATH_MS)
-      const isOnlyFault = recentFaults.every(({ machine, beginMs }) => machine === from && beginMs >= failedMs)
+      // A card that hangs and then loses its carrier in a reset has only one fault.
+      const isThisFault = ({ machine, kind, beginMs }: FaultPeriod) =>
+        machine === from && (beginMs === failedMs || (beginMs > failedMs && kind === 'unplugged'))
+
+      const isOnlyFault = this.#faults.listSince(failedMs - AFTERMATH_MS).every(isThisFault)
       assert.ok(!isOnlyFault, `the router still sends ${ip} to ${from.name}, which failed ${limitMs} ms ago`)
 
       recordException('late failover beside another fault')
