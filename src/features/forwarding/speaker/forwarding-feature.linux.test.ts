@@ -6,6 +6,7 @@ import { createServer } from 'node:net'
 import { type TestContext, test } from 'node:test'
 import { buildNodeLink } from '../../../../test/framework/builders/plan/return-path-fixture.ts'
 import { SimLinks } from '../../../../test/framework/fake/network-links.ts'
+import { SimProbedNetwork } from '../../../../test/framework/fake/probed-network.ts'
 import { systemClock as clock } from '../../../lib/clock.ts'
 import { createLog } from '../../../lib/log.ts'
 import { MetricRegistry } from '../../../lib/metric-registry.ts'
@@ -44,6 +45,7 @@ async function startFeature(
     signal: t.signal,
     excludeInterfaces: [],
     enabled: { connectionForwarding, rejectUnusedPorts: true },
+    nodeProber: new SimProbedNetwork().prober,
     membership: null,
   })
   t.after(() => {

@@ -1,21 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { SimClock } from '../../../../test/framework/fake/clock.ts'
-import { sleep } from '../../../lib/clock.ts'
-import { OperationalError } from '../../../lib/errors.ts'
+import { type ProbeResult, SimProbedNetwork } from '../../../../test/framework/fake/probed-network.ts'
 import { createLog } from '../../../lib/log.ts'
 import { type ForwardTargetWithMetadata, NodeReachability } from './node-reachability.ts'
 
 const TARGET = { name: 'a', at: { address: '192.0.2.1', port: 7946 } }
 const FORWARDING = { announces: true, forwardsConnections: true }
 const STARTING = { announces: false }
-
-/**
- * Simulated result of a TCP probe. `linkDown` means that probes time out while the local link is down, and `paused` that
- * they do because this process is paused for 4 s.
- */
-type ProbeResult = 'refused' | 'timeout' | 'unreachable' | 'linkDown' | 'paused'
 
 /** A test step: the memberlist state of node `a`, or the result of its probes for the next `forMs` milliseconds. */
 type Step = ForwardTargetWithMetadata['metadata'] | 'gone' | 'expected' | readonly [answer: ProbeResult, forMs: number]
@@ -150,34 +142,22 @@ const CASES: readonly Readonly<{ name: string; steps: readonly Step[]; isNew?: t
 ]
 for (const { name, steps, isNew = false, expected } of CASES) {
   test(name, async () => {
-    const clock = new SimClock()
-    let code = 'refused'
+    const network = new SimProbedNetwork()
     let notified: Expected
-    const connectStream = async (_: unknown, { timeoutMs }: Readonly<{ timeoutMs: number }>) => {
-      await sleep(clock, 0)
-      const errorCode = code === 'linkDown' || code === 'paused' ? 'timeout' : code
-      if (errorCode === 'timeout') await sleep(clock, code === 'paused' ? 6000 : timeoutMs)
-      throw new OperationalError({ code: errorCode }, errorCode)
-    }
     const log = createLog('error', () => {})
     const read = () => (reachability.isSilent('a') ? 'silent' : reachability.canForward('a'))
     const onChange = () => void (notified = read())
     const reachability: NodeReachability = new NodeReachability({
-      network: { connectStream },
-      clock,
+      prober: network.prober,
       log,
       isNewNode: () => isNew,
       isNode: () => true,
-      isDetectionSuspended: () => code === 'linkDown',
       onChange,
     })
     for (const step of steps) {
       if (typeof step === 'string') reachability.update([], step === 'expected' ? [TARGET] : [])
       else if (step === null || 'announces' in step) reachability.update([{ ...TARGET, metadata: step }], [])
-      else {
-        code = step[0]
-        await clock.advance(step[1])
-      }
+      else await network.advance(...step)
     }
     assert.deepEqual([read(), notified], [expected, expected])
     reachability.close()
