@@ -23,6 +23,8 @@ import { readCombinedCpuMs } from './cpu-time.ts'
 import { startIsolatedAgent } from './isolated-agent.ts'
 import { type Measurement, median } from './measurement.ts'
 
+/** The redispatch table exists only while a node is dead. */
+const TABLES = SERVICE_TABLES.filter((table) => table !== 'redispatch')
 const NODES = 30
 const ROUNDS = 15
 const CHANGES_PER_ROUND = 20
@@ -48,7 +50,7 @@ function createSpeaker(agent: NftablesAgentClient) {
 
 /** Starts a speaker with `count` Services, and its agent in a network namespace of its own. */
 async function startNode(count: number, cleanups: (() => Promise<void>)[]) {
-  const { client: agent, pid, runNft, stop } = startIsolatedAgent(SERVICE_TABLES)
+  const { client: agent, pid, runNft, stop } = startIsolatedAgent(TABLES)
   const { objects, speaker, finder, otherFeatures } = createSpeaker(agent)
   cleanups.push(async () => {
     await speaker.stop()
@@ -75,7 +77,7 @@ async function startNode(count: number, cleanups: (() => Promise<void>)[]) {
     async assertAllTablesHave(address: string): Promise<void> {
       assert.deepEqual(agent.state, { code: 'writing' })
       const tables = (await runNft('list ruleset')).split(/^table /m)
-      assert.equal(tables.filter((table) => table.includes(address)).length, SERVICE_TABLES.length)
+      assert.equal(tables.filter((table) => table.includes(address)).length, TABLES.length)
     },
   }
 }

@@ -17,7 +17,12 @@ void if_conntrack(uint32_t key, uint32_t bits) {
   if_any_bit(&bits, sizeof bits);
 }
 
-static void if_protocol(uint8_t protocol) {
+void if_loopback(uint32_t key) {
+  load_meta(key);
+  if_u32(NFT_CMP_EQ, LOOPBACK_INDEX);
+}
+
+void if_protocol(uint8_t protocol) {
   load_meta(NFT_META_L4PROTO);
   if_byte(NFT_CMP_EQ, protocol);
 }
@@ -64,8 +69,12 @@ void if_alive(void) {
   if_in(ALIVE);
 }
 
-void load_original_destination(const struct family *family) {
+void load_original_address(const struct family *family) {
   load_original_tuple_at(family->number == NFPROTO_IPV4 ? NFT_CT_DST_IP : NFT_CT_DST_IP6, 0);
+}
+
+void load_original_destination(const struct family *family) {
+  load_original_address(family);
   load_original_tuple_at(NFT_CT_PROTO_DST, family->destination.length);
 }
 

@@ -14,6 +14,9 @@ enum { FIN = 1, SYN = 2, RST = 4, PSH = 8 };
 /* Matches if any of `bits` is set in the conntrack state or status. */
 void if_conntrack(uint32_t key, uint32_t bits);
 void if_destination_in(const struct family *family, const char *set);
+/* `key` is NFT_META_IIF or NFT_META_OIF. */
+void if_loopback(uint32_t key);
+void if_protocol(uint8_t protocol);
 void if_tcp(void);
 void if_icmp(const struct family *family);
 void if_echo_request(const struct family *family);
@@ -23,7 +26,8 @@ void if_no_tcp_flag(uint8_t flags);
 void if_ttl(const struct family *family, uint32_t comparison, uint8_t ttl);
 /* Matches until the lifetime of the rules expires. */
 void if_alive(void);
-/* Loads the address and port to which the client has connected, before any translation. */
+/* Load the address, or the address and port, to which the client has connected, before any translation. */
+void load_original_address(const struct family *family);
 void load_original_destination(const struct family *family);
 /* Loads the destination address and port of a TCP packet. */
 void load_service(const struct family *family);
