@@ -326,3 +326,11 @@ test("ObjectTrimmer keeps only load balancers' finalizers, in one list that all 
   assert.equal(trim(cleanup), trim('example.org/backup', cleanup))
   assert.equal(trim('example.org/backup'), undefined)
 })
+
+test('ObjectTrimmer keeps the first address of each endpoint on request, unless it is too long for an IP address', () => {
+  const endpoints = [{ addresses: ['10.244.1.2', '10.244.1.3'] }, { addresses: ['x'.repeat(46)] }, { addresses: [7] }]
+
+  const trimmed = new ObjectTrimmer(ENDPOINT_SLICES, { keepsPodAddresses: true }).trim({ metadata: META, endpoints })
+
+  assert.deepEqual(trimmed?.endpoints, [{ addresses: ['10.244.1.2'] }, { addresses: [''] }, { addresses: [''] }])
+})

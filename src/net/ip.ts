@@ -21,7 +21,7 @@ export function isSameIp(a: Ip, b: Ip): boolean {
 }
 
 /** The length of ffff:ffff:ffff:ffff:ffff:ffff:255.255.255.255. */
-const MAX_IP_CHARS = 45
+export const MAX_IP_CHARS = 45
 const ZERO_CHAR_CODE = 48
 /** The value of an IPv4 octet before its first digit has been read. */
 const NO_DIGITS = -1

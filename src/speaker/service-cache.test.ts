@@ -189,3 +189,28 @@ test('ServiceCache.hasAddress tracks the addresses of Services of any class', ()
   })
   assert.deepEqual(results, [true, true, true, false])
 })
+
+test('ServiceCache keeps the address of each endpoint only on request', () => {
+  const objects = [
+    buildService('web'),
+    buildSlice('s', 'web', { node: 'a', ip: '10.0.0.1' }, { node: 'a', ip: '10.0.0.2' }),
+    buildSlice('t', 'web', { node: 'b', ip: '10.0.0.3' }),
+  ]
+  const serviceCache = new ServiceCache({ classes: [], keepsPodAddresses: true })
+
+  for (const object of objects) serviceCache.apply({ type: 'applied', object })
+
+  assert.deepEqual(formatEndpoints(serviceCache, 'default/web'), ['a true', 'a true', 'b true'])
+  assert.deepEqual(serviceCache.get('default/web')?.podAddresses, ['10.0.0.1', '10.0.0.2', '10.0.0.3'])
+  assert.equal(createCache(...objects).get('default/web')?.podAddresses, undefined)
+})
+
+test('ServiceCache replans a Service whose Pod has a new address, if it keeps the addresses', () => {
+  const serviceCache = new ServiceCache({ classes: [], keepsPodAddresses: true })
+  const applyPod = (ip: string) => serviceCache.apply({ type: 'applied', object: buildSlice('s', 'web', { ...A, ip }) })
+  serviceCache.apply({ type: 'applied', object: buildService('web') })
+  applyPod('10.0.0.1')
+
+  assert.deepEqual(applyPod('10.0.0.1'), [])
+  assert.deepEqual(applyPod('10.0.0.2'), ['default/web'])
+})

@@ -33,6 +33,8 @@ export type DiagnosticsFeature = FeatureChecks &
     explainAnnounced?(explained: ExplainedService): readonly ExplainStep[]
     /** Returns steps about a node that can announce on Layer 2. `state` is its speaker's report. */
     explainLayer2Node?(state: ConfigurationState): readonly ExplainStep[]
+    /** Returns steps about a node that can announce at all. They follow those about Layer 2. */
+    explainNode?(state: ConfigurationState): readonly ExplainStep[]
     /** Returns steps about a pool. `ads` are its advertisements. */
     explainPool?(
       pool: Pool,

@@ -5,6 +5,7 @@ import { FLEET_DIAGNOSTICS } from '../../features/fleet/diagnostics.ts'
 import { FORWARDING_DIAGNOSTICS } from '../../features/forwarding/diagnostics.ts'
 import { L2_PROBE_DIAGNOSTICS } from '../../features/l2-probe/diagnostics.ts'
 import { PING_DIAGNOSTICS } from '../../features/ping/diagnostics.ts'
+import { RETRY_DIAGNOSTICS } from '../../features/retry/diagnostics.ts'
 import { RETURN_PATH_DIAGNOSTICS } from '../../features/return-path/diagnostics.ts'
 import { TRAFFIC_DIAGNOSTICS } from '../../features/traffic/diagnostics.ts'
 import type { DiagnosticsFeature } from './feature.ts'
@@ -13,6 +14,7 @@ import type { DiagnosticsFeature } from './feature.ts'
 export const DIAGNOSTICS_FEATURES: readonly DiagnosticsFeature[] = [
   L2_PROBE_DIAGNOSTICS,
   FORWARDING_DIAGNOSTICS,
+  RETRY_DIAGNOSTICS,
   RETURN_PATH_DIAGNOSTICS,
   DATA_PATH_PROBE_DIAGNOSTICS,
   PING_DIAGNOSTICS,

@@ -8,7 +8,7 @@ export const FORWARDING: SpeakerFeature<typeof FORWARDING_FLAGS> = {
   flags: FORWARDING_FLAGS,
   getRequirements: ({ 'connection-forwarding': forwards, 'reject-unused-ports': rejects }) =>
     forwards || rejects
-      ? { table: 'forwarding', keepsPorts: forwards !== false, countsEndpoints: forwards !== false }
+      ? { tables: ['forwarding'], keepsPorts: forwards !== false, countsEndpoints: forwards !== false }
       : {},
   async setUp(context, { 'connection-forwarding': connectionForwarding, 'reject-unused-ports': rejectUnusedPorts }) {
     if (!connectionForwarding && !rejectUnusedPorts) return

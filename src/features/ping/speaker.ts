@@ -6,7 +6,7 @@ import { PING_FLAGS } from './flags.ts'
 /** Answers ping for announced addresses. */
 export const PING: SpeakerFeature<typeof PING_FLAGS> = {
   flags: PING_FLAGS,
-  getRequirements: ({ ping }) => (ping ? { table: 'ping' } : {}),
+  getRequirements: ({ ping }) => (ping ? { tables: ['ping'] } : {}),
   async setUp(context, { ping }) {
     if (!ping) return
     const { PingFeature } = await import('./speaker/ping-feature.ts')

@@ -8,7 +8,7 @@ import { RETURN_PATH_FLAGS } from './flags.ts'
  */
 export const RETURN_PATH: SpeakerFeature<typeof RETURN_PATH_FLAGS> = {
   flags: RETURN_PATH_FLAGS,
-  getRequirements: (flags) => (flags['return-path'] ? { table: 'returnPath' } : {}),
+  getRequirements: (flags) => (flags['return-path'] ? { tables: ['returnPath'] } : {}),
   async setUp(context, flags) {
     const { checkReturnPaths } = await import('./speaker/node-check.ts')
     context.extensions.nodeChecks.push(() => checkReturnPaths(context))

@@ -100,12 +100,14 @@ const CONTROLLER_FIELDS: ReadonlySet<string> = new Set([
   'conditions',
 ])
 
-/** Which ports of a Service a speaker caches in addition to those of its data path probes. */
+/** What a speaker caches of a Service beyond what announcements and data path probes need. */
 export type ServiceTrimOptions = Readonly<{
   /** Keeps the TCP ports for connection forwarding and load balancing. */
   keepsPorts?: boolean
   /** Keeps the ports of all protocols for traffic metrics. */
   keepsAllProtocols?: boolean
+  /** Keeps the addresses of the endpoints for connection retry. */
+  keepsPodAddresses?: boolean
 }>
 
 /**
