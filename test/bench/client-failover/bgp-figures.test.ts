@@ -5,18 +5,26 @@ import { exceedsThreshold } from '../report.ts'
 import type { BgpEventResult } from './bgp-figures.ts'
 import type { ConnectionRecord } from './connections.ts'
 import { buildFigures, formatComparison, type Variant } from './figures.ts'
+import type { QueryRecord } from './queries.ts'
 
 const LIVE_PATH = { ingressNode: 'live', podNode: 'live' }
 const DEAD_PATH = { ingressNode: 'dead', podNode: 'dead' }
 const FAILED: ConnectionRecord = { series: 'local', openedMs: 0, closedMs: 5000, latencyMs: null }
 const HELD: ConnectionRecord = { ...FAILED, closedMs: 30_000, latencyMs: 1, path: LIVE_PATH }
-const ROLLOUT = { variant: 'defaults', event: 'rollout', routeChangesMs: [1000, 25_000], connections: [HELD] } as const
+const QUERY: QueryRecord = { series: 'local', sentMs: 0, latenciesMs: [1] }
+const ROLLOUT = {
+  variant: 'defaults',
+  event: 'rollout',
+  routeChangesMs: [1000, 25_000],
+  connections: [HELD],
+  queries: [QUERY],
+} as const
 const REBOOT = { event: 'reboot', outage: { node: 'dead', returnMs: 20_000 } }
 const POWER_LOSS = { ...REBOOT, event: 'power-loss' }
 const GRACEFUL_KILL = { variant: 'no-agent', event: 'graceful-kill', routeChangesMs: [] } as const
 const OPEN_AT_START: ConnectionRecord = { ...HELD, openedMs: -1000 }
 
-const repeat = (count: number, record: ConnectionRecord) => Array.from({ length: count }, () => record)
+const repeat = <Item>(count: number, record: Item) => Array.from({ length: count }, () => record)
 
 function buildBroken(atMs: number, path = LIVE_PATH, kind: 'reset' | 'hung' = 'reset'): ConnectionRecord {
   return { ...HELD, path, closedMs: atMs, broken: { kind, atMs } }
@@ -98,6 +106,55 @@ for (const { name, exceeded = [], ...input } of CASES) {
     const figures = buildFigures({ ...ROLLOUT, ...input }).filter(exceedsThreshold)
     assert.deepEqual(
       figures.flatMap((figure) => figure.name.split(': local, ').slice(1)),
+      exceeded,
+    )
+  })
+}
+
+const FAST_CONNECTION: ConnectionRecord = { ...HELD, series: 'cluster' }
+const SLOW_CONNECTION: ConnectionRecord = { ...FAST_CONNECTION, latencyMs: 901 }
+const ANSWERED_QUERY: QueryRecord = { ...QUERY, series: 'cluster' }
+const LOST_QUERY: QueryRecord = { ...ANSWERED_QUERY, latenciesMs: [] }
+
+/** `exceeded` lists the figures of the series `cluster`. */
+const CLUSTER_CASES: readonly (Partial<BgpEventResult> & { name: string; exceeded?: string[] })[] = [
+  { name: 'accepts 5 % of slow connections', connections: [SLOW_CONNECTION, ...repeat(19, FAST_CONNECTION)] },
+  {
+    name: 'rejects more slow connections',
+    connections: [SLOW_CONNECTION, ...repeat(18, FAST_CONNECTION)],
+    exceeded: ['slow or failed'],
+  },
+  { name: 'accepts 5 % of lost queries', queries: [LOST_QUERY, ...repeat(19, ANSWERED_QUERY)] },
+  {
+    name: 'rejects more lost queries',
+    queries: [LOST_QUERY, ...repeat(18, ANSWERED_QUERY)],
+    exceeded: ['lost UDP queries'],
+  },
+  {
+    name: 'ends the window when the node returns',
+    connections: [FAST_CONNECTION, { ...SLOW_CONNECTION, openedMs: 20_000 }],
+    queries: [ANSWERED_QUERY, { ...LOST_QUERY, sentMs: 20_000 }],
+  },
+  {
+    name: 'rejects one duplicate answer, even after the return',
+    queries: [ANSWERED_QUERY, { ...ANSWERED_QUERY, sentMs: 21_000, latenciesMs: [1, 2] }],
+    exceeded: ['UDP queries with a duplicate answer'],
+  },
+  {
+    name: 'rejects a client without queries',
+    queries: [],
+    exceeded: ['lost UDP queries', 'UDP queries with a duplicate answer'],
+  },
+]
+
+for (const { name, exceeded = [], ...input } of CLUSTER_CASES) {
+  test(`buildFigures for an outage with BGP and the policy Cluster ${name}`, () => {
+    const healthy = { ...ROLLOUT, ...REBOOT, connections: [FAST_CONNECTION], queries: [ANSWERED_QUERY] }
+
+    const figures = buildFigures({ ...healthy, ...input }).filter(exceedsThreshold)
+
+    assert.deepEqual(
+      figures.flatMap((figure) => figure.name.split(': cluster, ').slice(1)),
       exceeded,
     )
   })

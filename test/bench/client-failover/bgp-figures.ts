@@ -9,6 +9,14 @@ import {
   OUTAGE_WINDOW_MS,
   selectOpenAt,
 } from './connections.ts'
+import {
+  buildDuplicatesFigure,
+  buildLostQueriesFigure,
+  buildSlowOrFailedFigure,
+  hasClusterPolicy,
+  MAX_OUTAGE_AFFECTED_PERCENT,
+} from './outage-figures.ts'
+import type { QueryRecord } from './queries.ts'
 
 /** What the client and the routers saw of one event. Times are relative to its start. */
 export type BgpEventResult = Readonly<{
@@ -20,6 +28,7 @@ export type BgpEventResult = Readonly<{
   /** When a router gained or lost a next hop. */
   routeChangesMs: readonly number[]
   connections: readonly ConnectionRecord[]
+  queries: readonly QueryRecord[]
 }>
 
 /** The event that must reset connections without the agent, to show that the benchmark can fail. */
@@ -38,6 +47,7 @@ const MAX_ROUTER_RECOVERY_MS = 8000
 export function buildBgpFigures(result: BgpEventResult): Measurement[] {
   const { event, routerRecoveryMs: value } = result
   const figures = buildForEachSeries(result, buildConnectionFigures)
+  figures.push(...buildForEachSeries(result, buildOutageFigures))
   if (event === 'power-loss') figures.push(...buildResetTimeFigures(result))
   if (value !== undefined) {
     figures.push({
@@ -67,10 +77,17 @@ function buildControlFigures(result: BgpEventResult): Measurement[] {
   })
 }
 
-function buildForEachSeries(result: BgpEventResult, build: (result: BgpEventResult) => Measurement[]): Measurement[] {
+function buildForEachSeries(
+  result: BgpEventResult,
+  build: (result: BgpEventResult, series: string) => Measurement[],
+): Measurement[] {
   return SERIES.flatMap((name) => {
     const connections = result.connections.filter(({ series }) => series === name)
-    return build({ ...result, connections }).map((figure) => ({ ...figure, name: `${name}, ${figure.name}` }))
+    const queries = result.queries.filter(({ series }) => series === name)
+    return build({ ...result, connections, queries }, name).map((figure) => ({
+      ...figure,
+      name: `${name}, ${figure.name}`,
+    }))
   })
 }
 
@@ -103,6 +120,18 @@ function buildConnectionFigures({ event, connections, routeChangesMs, outage }: 
     buildFailedFigure(selectNew(returnMs), null),
   ]
   return [...duringOutage, ...afterReturn.map((figure) => ({ ...figure, name: `${figure.name} after the return` }))]
+}
+
+function buildOutageFigures({ connections, queries, outage }: BgpEventResult, series: string): Measurement[] {
+  if (!outage) return []
+
+  const limits = {
+    windowMs: Math.min(outage.returnMs, OUTAGE_WINDOW_MS),
+    threshold: hasClusterPolicy(series) ? MAX_OUTAGE_AFFECTED_PERCENT : null,
+  }
+  const udpFigures = [buildLostQueriesFigure(queries, limits), buildDuplicatesFigure(queries)]
+
+  return hasClusterPolicy(series) ? [buildSlowOrFailedFigure(connections, limits), ...udpFigures] : udpFigures
 }
 
 function buildBrokenFigure(connections: readonly ConnectionRecord[], timesMs: readonly number[]): Measurement {

@@ -18,6 +18,7 @@ import {
 import { MARGIN_MS, startClient } from './client.ts'
 import { type BenchCluster, rollSpeakers, waitForPods } from './cluster.ts'
 import { cutPower, killSpeaker, POWER_OFF_MS, runTimed, shutDown } from './faults.ts'
+import { NODE_OUTAGES } from './figures.ts'
 import type { BenchProtocol } from './protocol.ts'
 
 type BgpCluster = BenchCluster & Readonly<{ routers: readonly BenchRouter[] }>
@@ -73,7 +74,12 @@ async function measureEvent(cluster: BgpCluster, event: string, cause: BgpEvent)
   await applyObjects(cluster, ...buildPeers(hasGracefulRestart))
   await waitForSessions(cluster.routers, hasGracefulRestart)
   await waitUntilHealthy(cluster)
-  const client = await startClient(cluster, { targets: SERVICES, holding: HOLDING, gateway: CLIENT_GATEWAY })
+  const client = await startClient(cluster, {
+    targets: SERVICES,
+    holding: HOLDING,
+    sendsQueries: NODE_OUTAGES.has(event),
+    gateway: CLIENT_GATEWAY,
+  })
   await sleep(MARGIN_MS)
   const { startUnixMs, ...times } = await cause(cluster)
   if (hasGracefulRestart) await waitForSessions(cluster.routers, true)
@@ -85,7 +91,7 @@ async function measureEvent(cluster: BgpCluster, event: string, cause: BgpEvent)
     .flatMap(({ changes }) => changes.filter(({ count }, index) => count !== changes[index - 1]?.count))
     .map(({ atMs }) => Math.round(atMs - startMs))
     .filter((atMs) => atMs >= 0)
-  return { event, ...times, routeChangesMs, connections: await client.stop(startUnixMs) }
+  return { event, ...times, routeChangesMs, ...(await client.stop(startUnixMs)) }
 }
 
 async function waitUntilHealthy(cluster: BgpCluster): Promise<void> {

@@ -1,13 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * A client of test/framework/cluster/echo.c. Its argument is ClientSettings as JSON. It opens connections at a fixed rate,
- * whether or not earlier ones were answered, and holds some of them open. It sends an IPC message when it has started.
- * When it receives one, it waits for the outcome of all connections, and replies with their records, in Unix time.
+ * whether or not earlier ones were answered, and holds some of them open. It can send UDP queries at the same rate.
+ * It sends an IPC message when it has started. When it receives one, it waits for the outcome of all connections and
+ * queries, and replies with ClientRecords, in Unix time.
  */
+import { createSocket } from 'node:dgram'
 import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { ANSWER_TIMEOUT_MS, type ConnectionRecord, parsePath } from './connections.ts'
+import type { QueryRecord } from './queries.ts'
 
 export type ClientSettings = Readonly<{
   /** The connections to each `ip` are recorded as the series `name`. */
@@ -17,16 +20,23 @@ export type ClientSettings = Readonly<{
    * all moments, because those that begin during a failover move when the address returns.
    */
   holding: Readonly<{ everyNth: number; pausesMs: readonly number[] }>
+  /** Whether each target also gets UDP queries. */
+  sendsQueries: boolean
   nodesByAddress: Readonly<Record<string, string>>
 }>
+
+export type ClientRecords = Readonly<{ connections: readonly ConnectionRecord[]; queries: readonly QueryRecord[] }>
 
 const CONNECT_INTERVAL_MS = 50
 const HOLD_MS = 30_000
 /** Longer than the 16 s within which connection forwarding resets a lost connection. */
 const HANG_TIMEOUT_MS = 20_000
+/** A query's socket stays open for this time even after an answer, so that a duplicate is noticed. */
+const QUERY_LISTEN_MS = 5000
+const FIRST_QUERY_PORT = 1024
 const RESET_CODES: ReadonlySet<unknown> = new Set(['ECONNRESET', 'ECONNREFUSED', 'EPIPE'])
 
-const { targets, holding, nodesByAddress }: ClientSettings = JSON.parse(process.argv[2] ?? '')
+const { targets, holding, sendsQueries, nodesByAddress }: ClientSettings = JSON.parse(process.argv[2] ?? '')
 const stop = new AbortController()
 
 /** Sends a request and returns its answer. Throws after the timeout, or if the socket has failed. */
@@ -65,16 +75,43 @@ async function runConnection(series: string, host: string, pauseMs: number | und
   return { ...record, closedMs: Date.now() }
 }
 
+/**
+ * Sends one UDP query. The caller chooses the source port, because the kernel would soon choose one again, and the query
+ * would then follow the conntrack entry of an earlier one.
+ */
+async function runQuery(series: string, host: string, sourcePort: number): Promise<QueryRecord> {
+  const socket = createSocket('udp4')
+  socket.bind(sourcePort)
+  // A connected socket accepts only answers from the Service's address and port.
+  socket.connect(80, host)
+  await once(socket, 'connect')
+
+  const record: QueryRecord = { series, sentMs: Date.now(), latenciesMs: [] }
+  socket.on('message', () => record.latenciesMs.push(Date.now() - record.sentMs))
+  socket.on('error', () => {}) // An ICMP error is no answer, so the query counts as lost.
+  socket.send('?')
+
+  await sleep(QUERY_LISTEN_MS)
+  socket.close()
+  return record
+}
+
 process.on('message', () => stop.abort())
 process.on('disconnect', () => process.exit())
 process.send?.('started')
 
 const connections: Promise<ConnectionRecord>[] = []
+const queries: Promise<QueryRecord>[] = []
 const startMs = performance.now()
 for (let tick = 0; !stop.signal.aborted; tick++) {
   const { everyNth, pausesMs } = holding
   const pauseMs = tick % everyNth === 0 ? pausesMs[(tick / everyNth) % pausesMs.length] : undefined
-  for (const { name, ip } of targets) connections.push(runConnection(name, ip, pauseMs))
+  for (const { name, ip } of targets) {
+    connections.push(runConnection(name, ip, pauseMs))
+    if (sendsQueries) queries.push(runQuery(name, ip, FIRST_QUERY_PORT + queries.length))
+  }
   await sleep(Math.max(0, startMs + (tick + 1) * CONNECT_INTERVAL_MS - performance.now()))
 }
-process.send?.(await Promise.all(connections))
+
+const records: ClientRecords = { connections: await Promise.all(connections), queries: await Promise.all(queries) }
+process.send?.(records)

@@ -7,10 +7,9 @@ import { join } from 'node:path'
 import type { E2eCluster } from '../../framework/cluster/e2e-cluster.ts'
 import { addHosts } from '../../framework/netns/bridge-network.ts'
 import { NeighborMonitor } from '../../framework/netns/neighbor-monitor.ts'
-import type { ClientSettings } from './client-process.ts'
-import type { ConnectionRecord } from './connections.ts'
+import type { ClientRecords, ClientSettings } from './client-process.ts'
 
-type ClientOptions = Pick<ClientSettings, 'targets' | 'holding'> &
+type ClientOptions = Pick<ClientSettings, 'targets' | 'holding' | 'sendsQueries'> &
   Readonly<{
     /** Puts the client into the /24 of this router instead of the LAN. */
     gateway?: string
@@ -19,8 +18,8 @@ type ClientOptions = Pick<ClientSettings, 'targets' | 'holding'> &
 
 export type RunningClient = Readonly<{
   neighbors: NeighborMonitor
-  /** Resolves to the records of all connections once their outcome is known. Their times count from `startUnixMs`. */
-  stop(startUnixMs: number): Promise<ConnectionRecord[]>
+  /** Resolves to all records once their outcome is known. Their times count from `startUnixMs`. */
+  stop(startUnixMs: number): Promise<ClientRecords>
 }>
 
 /** Whether the kernel retransmits the first SYNs every second. Before Linux 6.5, it does after 1, 3 and 7 s. */
@@ -38,7 +37,7 @@ let nextHostNumber = 20
  */
 export async function startClient(
   { nodes }: E2eCluster,
-  { targets, holding, gateway, sysctls = {} }: ClientOptions,
+  { targets, holding, sendsQueries, gateway, sysctls = {} }: ClientOptions,
 ): Promise<RunningClient> {
   const number = nextHostNumber++
   const address = (gateway ?? '192.168.1.0').replace(/\d+$/, String(number))
@@ -49,23 +48,30 @@ export async function startClient(
   const neighbors = new NeighborMonitor(host)
   await neighbors.start()
   const nodesByAddress = Object.fromEntries(nodes.map((node) => [node.address, node.name]))
-  const settings: ClientSettings = { targets, holding, nodesByAddress }
+  const settings: ClientSettings = { targets, holding, sendsQueries, nodesByAddress }
   const script = [join(import.meta.dirname, 'client-process.ts'), JSON.stringify(settings)]
   // A real client does not compete with the cluster for CPU time.
   const child = spawn('nice', ['-n', '-20', 'ip', 'netns', 'exec', host.name, process.execPath, ...script], {
     stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
   })
   await once(child, 'message', { signal: AbortSignal.timeout(IPC_TIMEOUT_MS) })
-  const stop = async (startUnixMs: number): Promise<ConnectionRecord[]> => {
+  const stop = async (startUnixMs: number): Promise<ClientRecords> => {
     child.send('stop')
     const [records] = await once(child, 'message', { signal: AbortSignal.timeout(IPC_TIMEOUT_MS) })
     child.disconnect()
-    return records.map(({ broken, ...record }: ConnectionRecord) => ({
+    return subtractStartTime(records, startUnixMs)
+  }
+  return { neighbors, stop }
+}
+
+function subtractStartTime({ connections, queries }: ClientRecords, startUnixMs: number): ClientRecords {
+  return {
+    connections: connections.map(({ broken, ...record }) => ({
       ...record,
       openedMs: record.openedMs - startUnixMs,
       closedMs: record.closedMs - startUnixMs,
       ...(broken && { broken: { kind: broken.kind, atMs: broken.atMs - startUnixMs } }),
-    }))
+    })),
+    queries: queries.map((record) => ({ ...record, sentMs: record.sentMs - startUnixMs })),
   }
-  return { neighbors, stop }
 }

@@ -72,7 +72,7 @@ export const LAYER2: BenchProtocol = {
 async function measureEvent(cluster: BenchCluster, { name, cause }: Layer2Event): Promise<Layer2EventResult> {
   const isOutage = NODE_OUTAGES.has(name)
   await waitUntilHealthy(cluster)
-  const client = await startClient(cluster, { targets: SERVICES, holding: HOLDING })
+  const client = await startClient(cluster, { targets: SERVICES, holding: HOLDING, sendsQueries: isOutage })
   const clients = isOutage && HAS_LINEAR_SYN_TIMEOUTS ? [client, await startOldClient(cluster)] : [client]
   await sleep(MARGIN_MS)
   const mark = client.neighbors.mark()
@@ -83,14 +83,15 @@ async function measureEvent(cluster: BenchCluster, { name, cause }: Layer2Event)
     await waitUntilHealthy(cluster)
     await sleep(MARGIN_MS)
   }
-  const connections = (await Promise.all(clients.map((one) => one.stop(startUnixMs)))).flat()
+  const records = await Promise.all(clients.map((one) => one.stop(startUnixMs)))
   const moves = SERVICES.filter(({ announcer }) => announcer === cluster.victim.name).map(
     ({ ip }) => client.neighbors.listMacChangeTimes(ip, mark)[0] ?? Number.NaN,
   )
   if (isOutage) await cluster.victim.powerOn()
   return {
     event: name,
-    connections,
+    connections: records.flatMap(({ connections }) => connections),
+    queries: records.flatMap(({ queries }) => queries),
     moveMs: Math.max(...moves) + unixOffsetMs - startUnixMs,
     hasLinearSynTimeouts: HAS_LINEAR_SYN_TIMEOUTS,
     ...(name === 'idle' && { memoryMib: await readSpeakerMemoryMib(cluster) }),
@@ -101,7 +102,8 @@ async function measureEvent(cluster: BenchCluster, { name, cause }: Layer2Event)
 async function startOldClient(cluster: BenchCluster): Promise<RunningClient> {
   const services = SERVICES.filter(({ policy }) => policy === 'Cluster')
   const targets = services.map(({ name, ip }) => ({ name: name + OLD_CLIENT_SUFFIX, ip }))
-  return await startClient(cluster, { targets, holding: HOLDING, sysctls: { tcp_syn_linear_timeouts: 0 } })
+  const sysctls = { tcp_syn_linear_timeouts: 0 }
+  return await startClient(cluster, { targets, holding: HOLDING, sendsQueries: false, sysctls })
 }
 
 async function waitUntilHealthy(cluster: BenchCluster): Promise<void> {

@@ -2,12 +2,14 @@
 // Test server for long-lived connections, on port 8080. It replies to any input with one line: its node and the client
 // address that it sees. After SIGTERM it keeps serving for ACCEPT_SECONDS (default 2), then sends "bye" to all clients.
 // With DRAIN_SECONDS, it first closes its listener and serves the open connections for that much longer.
+// It answers each UDP datagram to that port with the same line, until it says "bye".
 #define _GNU_SOURCE
 #include <arpa/inet.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/epoll.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -45,6 +47,18 @@ static void send_reply(int client, const char *node) {
   dprintf(client, "%s %s\n", node, inet_ntoa(peer.sin_addr));
 }
 
+// A Pod has one IPv4 address, so the answer comes from the address to which the query was sent.
+static void answer_datagram(int udp_socket, const char *node) {
+  char query[256];
+  struct sockaddr_in peer;
+  socklen_t size = sizeof peer;
+  if (recvfrom(udp_socket, query, sizeof query, MSG_DONTWAIT, (struct sockaddr *)&peer, &size) < 0) return;
+
+  char answer[512];
+  snprintf(answer, sizeof answer, "%s %s\n", node, inet_ntoa(peer.sin_addr));
+  sendto(udp_socket, answer, strlen(answer), MSG_DONTWAIT, (struct sockaddr *)&peer, size);
+}
+
 // Sends "bye" on the sockets from `first` to `last`, and waits a limited time for the clients to close them.
 static void say_goodbye(int first, int last) {
   for (int client = first; client <= last; client++) send(client, "bye\n", 4, 0);
@@ -71,6 +85,7 @@ int main(void) {
 
   const char *node = getenv("NODE");
   int listener = socket(AF_INET, SOCK_STREAM, 0);
+  int udp_socket = socket(AF_INET, SOCK_DGRAM, 0);
   int poller = epoll_create1(0);
   struct sockaddr_in any = {.sin_family = AF_INET, .sin_port = htons(8080)};
   if (!node || bind(listener, (struct sockaddr *)&any, sizeof any) || listen(listener, MAX_SOCKETS)) {
@@ -78,8 +93,15 @@ int main(void) {
     return 1;
   }
 
+  if (bind(udp_socket, (struct sockaddr *)&any, sizeof any)) {
+    perror("echo: cannot bind UDP port 8080");
+    return 1;
+  }
+
   struct epoll_event events[MAX_EVENTS] = {{.events = EPOLLIN, .data.fd = listener}};
   epoll_ctl(poller, EPOLL_CTL_ADD, listener, events);
+  struct epoll_event datagrams = {.events = EPOLLIN, .data.fd = udp_socket};
+  epoll_ctl(poller, EPOLL_CTL_ADD, udp_socket, &datagrams);
   int highest_fd = poller;
 
   while (!is_over) {
@@ -90,6 +112,11 @@ int main(void) {
 
     int count = epoll_wait(poller, events, MAX_EVENTS, 100);
     for (int at = 0; at < count; at++) {
+      if (events[at].data.fd == udp_socket) {
+        answer_datagram(udp_socket, node);
+        continue;
+      }
+
       if (events[at].data.fd != listener) {
         send_reply(events[at].data.fd, node);
         continue;
