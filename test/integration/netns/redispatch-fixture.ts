@@ -33,13 +33,12 @@ import {
 export const NODE = 'node-1'
 /** The Services' port for TCP and UDP. The Pods have another, so a copy works only if its port is restored. */
 export const PORT = 90
-/** The addresses of the Pods, in the order of SERVICE_IPS. The Pod `host` is in the network of node-1. */
+/** The network namespace of each Pod, and its addresses in the order of SERVICE_IPS. */
 const PODS = {
-  local: ['10.244.1.2', 'fd02:1::2'],
-  remote: ['10.244.4.2', 'fd02:4::2'],
-  host: ['10.0.0.1', 'fd00::1'],
+  local: { host: 'pod-1', ips: ['10.244.1.2', 'fd02:1::2'] },
+  remote: { host: 'pod-4', ips: ['10.244.4.2', 'fd02:4::2'] },
+  hostNetwork: { host: NODE, ips: ['10.0.0.1', 'fd00::1'] },
 } as const
-const POD_HOSTS = { local: 'pod-1', remote: 'pod-4', host: NODE } as const
 const FIRST_COPY_TTL = 35
 
 export type Pod = keyof typeof PODS
@@ -80,7 +79,7 @@ export class RedispatchNode {
   static async start(uplink = 'cable'): Promise<RedispatchNode> {
     const [agent] = await buildForwardingNetwork([uplink, 'cable', 'cable', 'cable'])
     await routeServicesToNode(1)
-    await Promise.all(Object.entries(POD_HOSTS).map(([pod, host]) => addArrivalCounter(host, PODS[pod as Pod])))
+    await Promise.all(Object.values(PODS).map(({ host, ips }) => addArrivalCounter(host, ips)))
 
     // A packet that waits for ARP or NDP could arrive during the next test.
     for (const pod of ['local', 'remote'] as const) {
@@ -96,7 +95,7 @@ export class RedispatchNode {
   /** Replaces the list of avoided Pods, by default in both IP families. */
   async avoid(pods: readonly Pod[], ips: readonly string[] = SERVICE_IPS): Promise<void> {
     const entries = pods.flatMap((pod) =>
-      ips.map((ip) => toRedispatchEntry({ ip: mustParseIp(ip), pod: mustParseIp(PODS[pod][isIPv6(ip) ? 1 : 0]) })),
+      ips.map((ip) => toRedispatchEntry({ ip: mustParseIp(ip), pod: mustParseIp(PODS[pod].ips[isIPv6(ip) ? 1 : 0]) })),
     )
 
     this.speaker.setEntries('redispatch', 'default/web', entries)
@@ -140,7 +139,7 @@ export async function choosePods(choice: Readonly<{ original: Pod; copy?: Pod; l
   const prefix = `add rule inet proxy services meta l4proto { tcp, udp } th dport ${PORT}`
   const rules = podsByTtl.flatMap(([ttl, pod]) => {
     if (!pod) return []
-    const [ipv4, ipv6] = PODS[pod]
+    const [ipv4, ipv6] = PODS[pod].ips
     const masquerade = pod === 'remote' ? 'meta mark set 0x4000' : ''
     return [
       `${prefix} ip ttl ${ttl} ${masquerade} dnat ip to ${ipv4}:80`,
@@ -189,7 +188,7 @@ export async function sendFlows(ip: string, options: FlowOptions = {}): Promise<
 
 /** Returns how many datagrams and SYNs have reached each Pod since the last call. Pods without any are left out. */
 async function takeArrivals(): Promise<Arrivals> {
-  const counts = Object.entries(POD_HOSTS).map(async ([pod, host]) => {
+  const counts = Object.entries(PODS).map(async ([pod, { host }]) => {
     const listing = await run(buildNetnsCommand(host, 'nft', 'reset', 'counter', 'inet', 'pod', 'arrivals'))
     return [pod, Number(/packets (\d+)/.exec(listing)?.[1])] as const
   })

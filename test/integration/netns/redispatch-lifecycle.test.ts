@@ -38,11 +38,15 @@ const node = await RedispatchNode.start()
 after(() => node.stop())
 
 async function waitForRemoval(): Promise<void> {
-  const assertRemoved = async () => {
+  await eventually(async () => {
     assert.equal(await countTables(), 0)
     assert.deepEqual(await listRedirectTargets(), [])
-  }
-  await eventually(assertRemoved, TIMEOUT_MS)
+  }, TIMEOUT_MS)
+}
+
+/** Returns the number of packets that the node has sent on `lo`, where nothing but the copies goes. */
+async function countCopies(): Promise<number> {
+  return Number(await runOnNode('cat /sys/class/net/lo/statistics/tx_packets'))
 }
 
 test('the nftables agent adds no table and no qdisc until a Pod is avoided', async () => {
@@ -146,9 +150,11 @@ test('the nftables agent gives a filter only to Ethernet interfaces with an addr
 })
 
 test('redispatch keeps working on the first interfaces of a node that has more than 32', async (t) => {
-  const numbers = Array.from({ length: 40 }, (_, number) => number)
-  const addLink = (n: number) => [`link add pod${n} group 9 type veth`, `address add 10.8.${n}.1/24 dev pod${n}`]
-  await runIpBatch(NODE, numbers.flatMap(addLink))
+  const commands = Array.from({ length: 40 }, (_, number) => [
+    `link add pod${number} group 9 type veth`,
+    `address add 10.8.${number}.1/24 dev pod${number}`,
+  ])
+  await runIpBatch(NODE, commands.flat())
   t.after(() => runIpBatch(NODE, ['link del group 9']))
 
   await eventually(async () => assert.equal((await listRedirectTargets()).length, 32), TIMEOUT_MS)
@@ -159,7 +165,6 @@ test('redispatch keeps working on the first interfaces of a node that has more t
 test('redispatch makes at most 10,000 copies a second in a flood', async (t) => {
   await node.avoidRemotePod()
   await choosePods({ original: 'remote', copy: 'remote' })
-  const countCopies = async () => Number(await runOnNode('cat /sys/class/net/lo/statistics/tx_packets'))
 
   // No packet leaves the node, so conntrack takes each one for the first of its flow.
   await addTable(t, buildChain('postrouting', 'oif uplink udp dport 80 drop'))
