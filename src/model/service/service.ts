@@ -106,7 +106,7 @@ export type ServiceTrimOptions = Readonly<{
   keepsPorts?: boolean
   /** Keeps the ports of all protocols for traffic metrics. */
   keepsAllProtocols?: boolean
-  /** Keeps the addresses of the endpoints for connection retry. */
+  /** Keeps the addresses of the endpoints for redispatch. */
   keepsPodAddresses?: boolean
 }>
 

@@ -12,10 +12,12 @@ extern const struct ruleset REDISPATCH_RULESET;
 /* Replaces the agent's settings for this table, whose entries are soon outdated without a speaker. */
 extern const struct settings REDISPATCH_SETTINGS;
 
-/* Writes the filters and the tables, or removes them once both lists have been empty for a second. See `table_write`. */
+/* Writes the filters and the tables, or removes them once both lists have been empty for a second. See `table_write`.
+ */
 int redispatch_write(struct table tables[FAMILIES], int64_t now_ms, int64_t confirmed_ms);
 
-/* Removes the tables and the filters. If a table exists, it first blocks for a second, until all copies have returned. */
+/* Removes the tables and the filters. If a table exists, it first blocks for a second, until all copies have returned.
+ */
 int redispatch_remove(struct table tables[FAMILIES]);
 
 #endif

@@ -24,9 +24,9 @@ export type NodeProberOptions = Readonly<{
 
 const PROBE_TIMEOUT_MS = 500
 /**
- * Interval between successful probes. A node that loses power must be silent within 2 s, because the forwarding rules
- * give up on a connection after 5 s. If packets are lost for more than 2 s, TCP's backoff can delay the next
- * retransmission beyond those 5 s.
+ * Interval between successful probes. A node that loses power must be reported as `silent` within 2 s, because the
+ * forwarding rules give up on a connection after 5 s. If packets are lost for more than 2 s, TCP's backoff can delay
+ * the next retransmission beyond those 5 s.
  */
 const PROBE_INTERVAL_MS = 1000
 /**

@@ -141,9 +141,10 @@ test('the nftables agent gives a filter only to Ethernet interfaces with an addr
 
   await runIpBatch(NODE, [
     'link add br0 type bridge',
+    'link add link br0 name stacked type macvlan',
     'tuntap add tun0 mode tun',
     'link add late type veth peer name unaddressed',
-    ...['br0', 'tun0', 'late'].map((link, index) => `address add 10.9.${index}.1/24 dev ${link}`),
+    ...['br0', 'stacked', 'tun0', 'late'].map((link, index) => `address add 10.9.${index}.1/24 dev ${link}`),
   ])
 
   await eventually(async () => assert.deepEqual(await listRedirectTargets(), ['cali1', 'late', 'uplink']), TIMEOUT_MS)
