@@ -40,6 +40,12 @@ async function assertRequestsSucceed(t: TestContext, { client, targets }: TestSe
 export async function runRetryScenario(parent: TestContext, proxyMode: 'nftables' | 'iptables'): Promise<void> {
   const featureFlags = ['--connection-forwarding=auto']
   const cluster = await createBalancingCluster('connection-retry', { nodeCount: 3, featureFlags, proxyMode })
+
+  // Redispatch would hide a broken retry. It leaves packets with this TTL alone.
+  for (const { host } of [cluster.clients.lan, cluster.clients.routed]) {
+    await runIn(host, 'sysctl net.ipv4.ip_default_ttl=32 net.ipv6.conf.eth0.hop_limit=32')
+  }
+
   const lost = cluster.getNode(3)
   const survivors = cluster.nodes.filter((node) => node !== lost)
   const workload = await Workload.create(parent, cluster, { ...ORDINARY, podCounts: [2, 2, 1] })
