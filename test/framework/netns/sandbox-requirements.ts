@@ -35,6 +35,12 @@ const REQUIREMENTS: readonly SandboxRequirement[] = [
     prepare: () => build('tools/third-party/build-kubernetes node'),
   },
   {
+    files: 'integration/apiserver/load-balancing/redispatch*',
+    prepare: () => {
+      process.env['FIREWALL_PACKAGES'] = build('tools/third-party/unpack-firewalls')
+    },
+  },
+  {
     files: 'integration/apiserver/fleet/@(external-dns|fleet-monitoring).*',
     prepare: () => build('tools/third-party/build-helm'),
   },

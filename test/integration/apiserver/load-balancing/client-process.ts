@@ -26,11 +26,15 @@ const REPLY_TIMEOUT_MS = 60_000
 /** The longest delay of an acknowledgment (RFC 9293 §3.8.6.3). */
 const DELAYED_ACK_MS = 500
 const SAMPLE_CONCURRENCY = 50
+/** The kernels complete a handshake at once, whatever the load, and retransmit a SYN only after 1 s. */
+const HANDSHAKE_MS = 200
 
 let udpFlowCount = 0
 
 class Flow {
   isWaiting = false
+  /** The Pod of each reply. */
+  readonly repliers: string[] = []
   readonly close: () => void
   readonly #send: (text: string) => void
   readonly #isUdp: boolean
@@ -43,6 +47,7 @@ class Flow {
     const onError = (error: Error) => this.abort(error.message)
     const onData = (data: Buffer) => {
       const [pod = '', client = ''] = String(data).split(' ')
+      this.repliers.push(pod)
       this.#onResult({ pod, client })
     }
     if (this.#isUdp) {
@@ -59,6 +64,19 @@ class Flow {
       this.#send = (text) => socket.write(text)
       this.close = () => socket.destroy()
     }
+  }
+
+  /** Sends a request without retransmitting the flow's first packet. Over TCP, it also waits for the reply. */
+  async tryOnce(): Promise<void> {
+    if (this.#isUdp) this.#send('?')
+
+    await sleep(HANDSHAKE_MS)
+    await sleep(1) // Timers run before the sockets are read.
+    if (this.#isUdp) return
+
+    const isConnected = this.#port !== undefined
+    if (isConnected) await this.request(FIRST_REPLY_TIMEOUT_MS)
+    this.close()
   }
 
   /** Makes the current request and all later ones fail. */
@@ -159,6 +177,17 @@ const COMMANDS = {
       pods.push(reply.pod)
     }
     return { pods }
+  },
+
+  /** Calls `open`, and gives each flow a single attempt. Replies over UDP may still be on their way afterwards. */
+  async tryOnce(targets: readonly FlowTarget[]): Promise<void> {
+    COMMANDS.open(targets)
+    await Promise.all(manualFlows.map((flow) => flow.tryOnce()))
+  },
+
+  /** Returns, for each flow of `open`, the Pod of each reply so far. */
+  listRepliers(): string[][] {
+    return manualFlows.map(({ repliers }) => repliers)
   },
 
   /** Returns the total throughput of `count` downloads in Mbit/s, after slow start. */

@@ -75,7 +75,7 @@ export class BalancingNode {
 
   async bootWithoutSpeaker(): Promise<void> {
     await runIn(this.name, 'nft flush ruleset', 'conntrack -F')
-    for (const name of ['lan', 'dmz']) runIp('link', 'set', `${name}-${this.name}`, 'master', name)
+    this.setConnected(true)
     const pods = POD_NUMBERS.flatMap((pod) =>
       formatAddresses(this.number, pod).map((ip) => `${this.number}.${pod}=${ip}`),
     )
@@ -107,9 +107,17 @@ export class BalancingNode {
     await this.#stop(['kube-proxy'], 'SIGKILL')
   }
 
+  /** Makes the switches forward or drop the node's frames. Its links keep their carrier. */
+  setConnected(isConnected: boolean): void {
+    for (const name of ['lan', 'dmz']) {
+      const membership = isConnected ? ['master', name] : ['nomaster']
+      runIp('link', 'set', `${name}-${this.name}`, ...membership)
+    }
+  }
+
   /** Silences the node at once. Its endpoints stay ready, as they do until Kubernetes notices. */
   async powerOff(): Promise<void> {
-    for (const name of ['lan', 'dmz']) runIp('link', 'set', `${name}-${this.name}`, 'nomaster')
+    this.setConnected(false)
     this.isOn = false
     await this.#stop(['speaker', 'agent', 'kube-proxy', 'pods'], 'SIGKILL')
   }

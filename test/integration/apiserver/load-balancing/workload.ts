@@ -20,7 +20,11 @@ export type WorkloadOptions = Readonly<{
   isBalanced?: boolean
   /** Whether the pools name the router in spec.gateways. */
   hasGateways?: boolean
-  spec?: Readonly<{ externalTrafficPolicy?: 'Cluster'; sessionAffinity?: 'ClientIP' }>
+  spec?: Readonly<{
+    externalTrafficPolicy?: 'Cluster'
+    sessionAffinity?: 'ClientIP'
+    loadBalancerSourceRanges?: readonly string[]
+  }>
 }>
 
 /** A dual-stack Service. It has a TCP target for each IP family, and also serves UDP. */
