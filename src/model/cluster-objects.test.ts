@@ -13,6 +13,7 @@ const buildEndpoint = (fields: Partial<Endpoint> = {}): Endpoint => ({
   nodeName: 'n1',
   canServe: true,
   addresses: 1,
+  address: '10.244.0.1',
   ...fields,
 })
 const baseEndpoint = { nodeName: 'n1', addresses: ['10.244.0.1'] }
@@ -48,17 +49,17 @@ const ENDPOINTS: readonly Readonly<{ name: string; endpoints: unknown; expected:
   {
     name: 'an endpoint without a node',
     endpoints: [{ addresses: ['a'] }],
-    expected: [buildEndpoint({ nodeName: null })],
+    expected: [buildEndpoint({ nodeName: null, address: 'a' })],
   },
   {
     name: 'an endpoint without addresses',
     endpoints: [{ nodeName: 'n1' }],
-    expected: [buildEndpoint({ addresses: 0 })],
+    expected: [{ nodeName: 'n1', canServe: true, addresses: 0 }],
   },
   {
     name: 'an endpoint with several addresses',
     endpoints: [{ nodeName: 'n1', addresses: ['a', 'b'] }],
-    expected: [buildEndpoint({ addresses: 2 })],
+    expected: [buildEndpoint({ addresses: 2, address: 'a' })],
   },
   { name: 'none', endpoints: undefined, expected: [] },
   { name: 'a value that is not a list yields no endpoints', endpoints: { 0: baseEndpoint }, expected: [] },

@@ -201,8 +201,8 @@ test('ServiceCache keeps the address of each endpoint only on request', () => {
   for (const object of objects) serviceCache.apply({ type: 'applied', object })
 
   assert.deepEqual(formatEndpoints(serviceCache, 'default/web'), ['a true', 'a true', 'b true'])
-  assert.deepEqual(serviceCache.get('default/web')?.podAddresses, ['10.0.0.1', '10.0.0.2', '10.0.0.3'])
-  assert.equal(createCache(...objects).get('default/web')?.podAddresses, undefined)
+  assert.deepEqual(serviceCache.get('default/web')?.listPodAddresses?.(), ['10.0.0.1', '10.0.0.2', '10.0.0.3'])
+  assert.equal(createCache(...objects).get('default/web')?.listPodAddresses, undefined)
 })
 
 test('ServiceCache replans a Service whose Pod has a new address, if it keeps the addresses', () => {

@@ -4,6 +4,7 @@ import { test } from 'node:test'
 import { NAMESPACE } from '../../../test/framework/builders/model/kube-objects.ts'
 import { createDiagnosedCluster } from '../../../test/framework/fake/diagnosed-cluster.ts'
 import { CONFIGURATION_STATES } from '../../kube/api-resources.ts'
+import { CRD_OUTDATED_CONDITION } from '../../lib/kube-object.ts'
 import { runExplain } from './main.ts'
 
 for (const { name, status, expected } of [
@@ -23,6 +24,11 @@ for (const { name, status, expected } of [
     expected: /they are not redispatched away from the Pods of a dead node: the memberlist is off/,
   },
   { name: 'says that connection retry is off', status: {}, expected: /: connection retry is off/ },
+  {
+    name: 'says nothing about redispatch if an outdated CRD may have dropped the report',
+    status: { conditions: [{ type: CRD_OUTDATED_CONDITION, status: 'True' }] },
+    expected: /^Node node-1 (?!.*NEW FLOWS)/,
+  },
 ]) {
   test(`explain node ${name}`, async () => {
     const context = createDiagnosedCluster()

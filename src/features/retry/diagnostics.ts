@@ -2,7 +2,8 @@
 import * as v from 'valibot'
 import type { DiagnosticsFeature } from '../../cluster-state/diagnostics/feature.ts'
 import { buildFact } from '../../diagnostics/explain-response.ts'
-import type { ConfigurationState, StatusField } from '../../model/configuration-state.ts'
+import { CRD_OUTDATED_CONDITION } from '../../lib/kube-object.ts'
+import { type ConfigurationState, isConditionTrue, type StatusField } from '../../model/configuration-state.ts'
 import { formatList } from '../../model/message-format.ts'
 import { boundedList, boundedText, type EntriesOf, parseOrNull } from '../../model/schema.ts'
 import { MAX_SKIPPED_INTERFACES } from './plan.ts'
@@ -13,7 +14,11 @@ const RedispatchReport = v.object({
 } satisfies EntriesOf<StatusField<'redispatch'>>)
 
 export const RETRY_DIAGNOSTICS: DiagnosticsFeature = {
-  explainNode: (state) => [{ title: 'New flows', facts: [buildFact('note', describeRedispatch(state))] }],
+  explainNode(state) {
+    // An outdated CRD would have dropped the report.
+    if (isConditionTrue(state, CRD_OUTDATED_CONDITION)) return []
+    return [{ title: 'New flows', facts: [buildFact('note', describeRedispatch(state))] }]
+  },
 }
 
 function describeRedispatch({ status }: ConfigurationState): string {

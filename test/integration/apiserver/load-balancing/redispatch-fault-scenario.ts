@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import type { TestContext } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { eventually } from '../../../framework/netns/poll.ts'
+import { assertFlowsSurvive } from './assertions.ts'
 import { addTable, runIn } from './network.ts'
 import {
   assertCopied,
@@ -57,6 +58,7 @@ export async function runFaultScenario(parent: TestContext, fixture: RedispatchC
 
     await fixture.shutDownVictim()
     await assertFewFlowsLost(t, fixture, workload.services)
+    await t.test('forwards redispatched connections when their address moves', (step) => drainAnnouncer(step, scene))
 
     await fixture.restoreVictim()
     await assertAllPodsUsed(t, scene)
@@ -125,6 +127,20 @@ async function assertBalancingUnaffected(t: TestContext, fixture: RedispatchClus
       assert.deepEqual(new Set(pods), new Set(balanced.listReadyPods()))
     }
   }
+}
+
+async function drainAnnouncer(t: TestContext, { fixture, workload }: Scene): Promise<void> {
+  const announcer = await workload.findAnnouncer()
+  t.after(() => announcer.setDrained(false))
+
+  const drain = async () => {
+    await fixture.waitUntilAvoided(workload.services)
+    await announcer.setDrained(true)
+    await workload.settle()
+  }
+
+  // The new connections that redispatch misses may fail, but no open one may break.
+  await assertFlowsSurvive(t, workload, drain, { failed: MAX_AVOIDED_FLOWS / FLOWS_PER_TARGET })
 }
 
 async function causeWrongVerdict(t: TestContext, { fixture, workload }: Scene): Promise<void> {

@@ -27,6 +27,7 @@ export async function runFirewallScenario(parent: TestContext, fixture: Redispat
   const restricted = await Workload.deploy(parent, cluster, { ...ORDINARY, spec, pools: ['lan'] })
 
   const kinds: readonly FirewallKind[] = [
+    // In iptables mode, kube-proxy accepts a Service's flows before ufw sees them, with or without redispatch.
     { name: 'ufw', start: startUfw, canDeny: proxyMode === 'nftables' },
     { name: 'firewalld', start: startFirewalld, canDeny: true },
     { name: 'the model of Calico', start: startCalicoModel, canDeny: true },
