@@ -86,6 +86,7 @@ export class RedispatchNode {
       await choosePods({ original: pod, copy: pod })
       for (const ip of SERVICE_IPS) await assertEchoes(ip)
     }
+    await takeArrivals()
 
     const command = [process.env['METALLB_EMULATED'] ? AGENT_BINARY : await buildSanitizedAgent()]
     await agent.restart(command)
