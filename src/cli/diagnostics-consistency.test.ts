@@ -16,8 +16,8 @@ import {
   buildPeerObject,
   buildPoolObject,
 } from '../../test/framework/builders/model/kube-objects.ts'
-import { explain } from '../cluster-state/diagnostics/explain.ts'
-import { buildDoctorResponse, buildStatusResponse } from '../cluster-state/diagnostics/status-and-doctor-responses.ts'
+import { explain } from '../cluster-state/responses/explain.ts'
+import { buildDoctorResponse, buildStatusResponse } from '../cluster-state/responses/status-and-doctor-responses.ts'
 import { type ClusterFacts } from '../diagnostics/cluster-facts.ts'
 import { type Finding, formatObjects, layOutFinding, needsAttention } from '../diagnostics/finding.ts'
 import { type BgpSessionStatusRow, isServiceUnhealthy } from '../diagnostics/status-response.ts'

@@ -3,7 +3,7 @@
 
 import type { Command } from 'commander'
 import type { ClusterView } from '../cluster-state/cluster-view.ts'
-import type { AddressProbeExplainer } from '../cluster-state/diagnostics/explain-types.ts'
+import type { AddressProbeExplainer } from '../cluster-state/responses/explain-types.ts'
 import type { OnDemandDataPathProbes } from '../diagnostics/data-path-result.ts'
 import type { LintRule } from '../diagnostics/lint/lint-context.ts'
 import type { FlagSet } from '../flags/parse.ts'

@@ -19,7 +19,7 @@ import {
   buildPeerObject,
   buildPoolObject,
 } from '../../test/framework/builders/model/kube-objects.ts'
-import { DIAGNOSTICS_FEATURES } from '../cluster-state/diagnostics/features.ts'
+import { DIAGNOSTICS_FEATURES } from '../cluster-state/responses/features.ts'
 import type { KubeObject } from '../lib/kube-object.ts'
 import { listDoctorChecks } from './doctor-checks.ts'
 import { parseComponentPod } from './rollout.ts'

@@ -17,8 +17,8 @@ import {
   buildNodeObject,
   buildPoolObject,
 } from '../../../test/framework/builders/model/kube-objects.ts'
-import { explain } from '../../cluster-state/diagnostics/explain.ts'
-import { buildStatusResponse } from '../../cluster-state/diagnostics/status-and-doctor-responses.ts'
+import { explain } from '../../cluster-state/responses/explain.ts'
+import { buildStatusResponse } from '../../cluster-state/responses/status-and-doctor-responses.ts'
 import type { Clock } from '../../lib/clock.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
 import { VERSION } from '../../lib/version.ts'

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Implements `get`, which lists Services, pools, nodes or BGP peers as a plain table. */
 
-import { buildServiceRow } from '../../cluster-state/diagnostics/service-status-rows.ts'
+import { buildServiceRow } from '../../cluster-state/responses/service-status-rows.ts'
 import { type DiagnosticInput, findUnreadableReason, type ServiceStatusRow } from '../../diagnostics/status-response.ts'
 import { parseServiceStatus } from '../../ipam/service-status.ts'
 import { BGP_SESSION_STATES, IP_ADDRESS_POOLS, NODES, SERVICES } from '../../kube/api-resources.ts'

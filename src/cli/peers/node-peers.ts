@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Implements `peers NODE [PEER]`, which shows the sessions, timers and routes of one node's speaker. */
-import { parseSessionRow } from '../../cluster-state/diagnostics/parse-facts.ts'
+import { parseSessionRow } from '../../cluster-state/responses/parse-facts.ts'
 import type { BgpSessionStatusRow } from '../../diagnostics/status-response.ts'
 import { BGP_SESSION_STATES, NODES } from '../../kube/api-resources.ts'
 import { getObject, listObjects } from '../../kube/objects.ts'

@@ -3,7 +3,7 @@
 
 import type { CoreV1Event, V1Pod } from '@kubernetes/client-node'
 import { AnnouncementIndex } from '../../cluster-state/announcement-index.ts'
-import { parseAnnouncerChanges } from '../../cluster-state/diagnostics/parse-facts.ts'
+import { parseAnnouncerChanges } from '../../cluster-state/responses/parse-facts.ts'
 import { ACCESS_EVENT_REASON } from '../../diagnostics/access-problems.ts'
 import { OTHER_LOAD_BALANCER_REASON } from '../../diagnostics/catalogue.ts'
 import { findStatusFieldManager } from '../../diagnostics/competing-load-balancers.ts'

@@ -1,12 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Computes the responses of `status` and `doctor` from API objects. */
 
-import { hasSharedService } from '../../cluster-state/diagnostics/cluster-overview.ts'
-import {
-  buildDoctorResponse,
-  buildStatusResponse,
-} from '../../cluster-state/diagnostics/status-and-doctor-responses.ts'
-import type { StatusSources } from '../../cluster-state/diagnostics/status-sources.ts'
+import { hasSharedService } from '../../cluster-state/responses/cluster-overview.ts'
+import { buildDoctorResponse, buildStatusResponse } from '../../cluster-state/responses/status-and-doctor-responses.ts'
+import type { StatusSources } from '../../cluster-state/responses/status-sources.ts'
 import { fetchServiceEndpoints } from '../../cluster-state/service-endpoints.ts'
 import { readLastGoodConfigMap } from '../../daemon/last-good-configmap.ts'
 import { type Finding, namesFailingController, namesUnresponsiveNode } from '../../diagnostics/finding.ts'

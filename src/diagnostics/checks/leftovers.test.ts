@@ -9,7 +9,7 @@ import {
   type SnapshotOverrides,
   WEB,
 } from '../../../test/framework/builders/diagnostics/cluster-snapshot.ts'
-import { DIAGNOSTICS_FEATURES } from '../../cluster-state/diagnostics/features.ts'
+import { DIAGNOSTICS_FEATURES } from '../../cluster-state/responses/features.ts'
 import type { KubeObject, ObjectMeta } from '../../lib/kube-object.ts'
 import { listDoctorChecks } from '../doctor-checks.ts'
 import { runDoctorChecks } from '../run-doctor-checks.ts'

@@ -9,7 +9,7 @@ import {
   WEB,
 } from '../../../test/framework/builders/diagnostics/cluster-snapshot.ts'
 import { buildBgpAdvertisement, buildPeerObject } from '../../../test/framework/builders/model/kube-objects.ts'
-import { DIAGNOSTICS_FEATURES } from '../../cluster-state/diagnostics/features.ts'
+import { DIAGNOSTICS_FEATURES } from '../../cluster-state/responses/features.ts'
 import { listDoctorChecks } from '../doctor-checks.ts'
 import { runDoctorChecks } from '../run-doctor-checks.ts'
 import type { NodeStatusRow } from '../status-response.ts'

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-import type { DiagnosticsFeature } from '../../cluster-state/diagnostics/feature.ts'
+import type { DiagnosticsFeature } from '../../cluster-state/responses/feature.ts'
 import { CONTROL_PLANE_CHECK, findServicesClaimingVip } from './checks.ts'
 import { parseControlPlaneReport } from './report.ts'
 import { formatControlPlaneBackends, formatControlPlaneHeadline, summarizeControlPlane } from './summary.ts'

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-import type { DiagnosticsFeature } from '../../cluster-state/diagnostics/feature.ts'
+import type { DiagnosticsFeature } from '../../cluster-state/responses/feature.ts'
 import { DATA_PATH_CHECKS } from './checks.ts'
 import { addDataPathResults } from './cluster-state/overview.ts'
 import { explainDataPath } from './summary.ts'

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-import type { DiagnosticsFeature } from '../../cluster-state/diagnostics/feature.ts'
+import type { DiagnosticsFeature } from '../../cluster-state/responses/feature.ts'
 import { explainLayer2Unused } from '../../diagnostics/checks/check.ts'
 import { createSpeakerCheck, listSkippedProbes } from '../../diagnostics/checks/speaker-reports.ts'
 import { buildFact } from '../../diagnostics/explain-response.ts'

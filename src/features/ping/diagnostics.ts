@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-import type { DiagnosticsFeature } from '../../cluster-state/diagnostics/feature.ts'
+import type { DiagnosticsFeature } from '../../cluster-state/responses/feature.ts'
 import { explainPing, summarizePing } from './status.ts'
 
 export const PING_DIAGNOSTICS: DiagnosticsFeature = {

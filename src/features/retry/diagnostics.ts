@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import * as v from 'valibot'
-import type { DiagnosticsFeature } from '../../cluster-state/diagnostics/feature.ts'
+import type { DiagnosticsFeature } from '../../cluster-state/responses/feature.ts'
 import { buildFact } from '../../diagnostics/explain-response.ts'
 import { CRD_OUTDATED_CONDITION } from '../../lib/kube-object.ts'
 import { type ConfigurationState, isConditionTrue, type StatusField } from '../../model/configuration-state.ts'

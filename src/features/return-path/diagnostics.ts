@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-import type { DiagnosticsFeature } from '../../cluster-state/diagnostics/feature.ts'
+import type { DiagnosticsFeature } from '../../cluster-state/responses/feature.ts'
 import { RETURN_PATH_CHECKS } from './checks.ts'
 import { explainPoolReturnPath, explainServiceReturnPath, summarizeGateways } from './status.ts'
 

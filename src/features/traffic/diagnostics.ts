@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-import type { DiagnosticsFeature } from '../../cluster-state/diagnostics/feature.ts'
+import type { DiagnosticsFeature } from '../../cluster-state/responses/feature.ts'
 
 export const TRAFFIC_DIAGNOSTICS: DiagnosticsFeature = {
   nftablesCodes: ['trafficMetricsDisabled', 'trafficMetricsIncomplete'],

@@ -90,7 +90,7 @@ spec:
         + variables.webhooks.map(pair, pair.map(w, w.?clientConfig.orValue({})) + [dyn(['caBundle', 'service'])])
         + variables.webhooks.map(pair, pair.map(w, w.?clientConfig.?service.orValue({})) + [dyn(['path'])])
   validations:
-    # The controller's dry run (src/controller/diagnostics/guard-probe.ts). RBAC never denies with this reason.
+    # The controller's dry run (src/controller/report/guard-probe.ts). RBAC never denies with this reason.
     - expression: request.kind.kind != 'Community' || request.name != 'metallb-guard-probe'
       message: this is the expected result of the dry run with which the controller checks that this policy applies to it
       reason: Invalid

@@ -2,7 +2,7 @@
 /** Reads the NetworkPolicies of the Services whose probes have failed, and applies them to the results. */
 
 import * as v from 'valibot'
-import type { StatusSources } from '../../../cluster-state/diagnostics/status-sources.ts'
+import type { StatusSources } from '../../../cluster-state/responses/status-sources.ts'
 import type { ServiceBackends, TargetPortProbe } from '../../../diagnostics/backend-checks.ts'
 import { isDataPathFailure } from '../../../diagnostics/data-path-result.ts'
 import type { ClusterOverview, ObservedDataPathResult } from '../../../diagnostics/status-response.ts'

@@ -2,7 +2,7 @@
 /** Evaluates the chart's alerts with promtool on the metrics of a controller whose pool has no advertisement. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { buildAnnouncementPlannerInput } from '../../../../src/cluster-state/diagnostics/service-dry-run.ts'
+import { buildAnnouncementPlannerInput } from '../../../../src/cluster-state/responses/service-dry-run.ts'
 import { Controller } from '../../../../src/controller/controller.ts'
 import { registerServiceMetrics } from '../../../../src/controller/metrics.ts'
 import type { SpeakerStatusReader } from '../../../../src/controller/options.ts'

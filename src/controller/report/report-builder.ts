@@ -3,8 +3,8 @@
 
 import * as v from 'valibot'
 import { type ControllerReport, hashBackendSpec, MAX_LIST_ITEMS } from '../../cluster-state/controller-report.ts'
-import { prioritizeForPodCheck } from '../../cluster-state/diagnostics/service-backend-checks.ts'
-import type { StatusSources } from '../../cluster-state/diagnostics/status-sources.ts'
+import { prioritizeForPodCheck } from '../../cluster-state/responses/service-backend-checks.ts'
+import type { StatusSources } from '../../cluster-state/responses/status-sources.ts'
 import { findPodToDiagnose, type PodSummary, type ServiceBackends } from '../../diagnostics/backend-checks.ts'
 import { extractStrictArpSettings } from '../../diagnostics/kube-proxy-strict-arp.ts'
 import type { Clock } from '../../lib/clock.ts'
