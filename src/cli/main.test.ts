@@ -6,14 +6,19 @@ import { once } from 'node:events'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { test } from 'node:test'
+import { METALLB_MAIN, SOURCE_MAIN } from '../../test/framework/metallb-main.ts'
 import { getExecutableName } from './main.ts'
-
-const MAIN = join(import.meta.dirname, '../main.ts')
 
 function run(line: string, program = 'metallb') {
   const args = line.split(' ').filter((word) => word !== '')
-  return spawnSync(process.execPath, [MAIN, ...args], { encoding: 'utf8', env: { METALLB_PROGRAM: program } })
+  return spawnSync(process.execPath, [METALLB_MAIN, ...args], { encoding: 'utf8', env: { METALLB_PROGRAM: program } })
 }
+
+test('metallb runs from its sources, as in a fresh clone', () => {
+  const { status, stdout } = spawnSync(process.execPath, [SOURCE_MAIN, '--help'], { encoding: 'utf8', env: {} })
+
+  assert.deepEqual({ status, stdout }, { status: 0, stdout: run('--help').stdout })
+})
 
 test('metallb exits with status 2 for a usage error, and escapes the control characters of the argument', () => {
   const { status, stdout, stderr } = run('\u001b[2Jx')
@@ -39,7 +44,7 @@ test('kubectl_complete-metallb prints candidates and a directive', () => {
 })
 
 test('metallb exits quietly if the reader has closed its output', async () => {
-  const child = spawn(process.execPath, [MAIN, 'simulate', join(import.meta.dirname, '../../examples/basics')])
+  const child = spawn(process.execPath, [METALLB_MAIN, 'simulate', join(import.meta.dirname, '../../examples/basics')])
   child.stdout.destroy()
   const [stderr, [status]] = await Promise.all([text(child.stderr), once(child, 'exit')])
   assert.deepEqual({ status, stderr }, { status: 0, stderr: '' })

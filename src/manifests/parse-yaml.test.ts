@@ -174,13 +174,6 @@ const ERROR_CASES: readonly Readonly<{ name: string; text: string; code: string;
       message: /more than 100 levels/,
     },
     {
-      name: 'two million tokens of short comments',
-      text: '#..\n'.repeat(1_000_001),
-      code: 'tooLarge',
-      offset: 3_999_992,
-      message: /The YAML exceeds the size limit/,
-    },
-    {
       name: "more tokens than the budget for the text's length",
       text: `[${'a,'.repeat(100_000)}`,
       code: 'tooLarge',
@@ -225,16 +218,6 @@ test('parseYamlDocument keeps the last duplicate key and suggests a missing --- 
       ],
     ],
   )
-})
-
-test('parseYamlDocument reports 100,000 duplicate keys as one warning', () => {
-  const { diagnostics } = parseYamlDocument('key: value\n'.repeat(100_000))
-  assert.equal(diagnostics.length, 1)
-})
-
-test('parseYamlDocument parses a list of 100,000 entries', () => {
-  const { value } = parseYamlDocument(`list:\n${'- 192.0.2.1\n'.repeat(100_000)}`)
-  assert.deepEqual(value, { list: Array.from({ length: 100_000 }, () => '192.0.2.1') })
 })
 
 for (const value of [

@@ -20,6 +20,7 @@ import type { Command, TestStage } from './test-stages.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
 const LOGS = join(ROOT, 'build/test')
+const BUNDLE_MAIN = join(import.meta.dirname, 'start-test-bundle.cjs')
 /** Timeout of a command, such as one test file. Node's test timeout ends a test, but not a file with open handles. */
 const COMMAND_TIMEOUT_MS = 4_500_000
 /** A command of the matrix may take hours. This is just below the limit of a job on GitHub. */
@@ -34,8 +35,14 @@ const COMPILE_CACHE_DIRECTORY = join(ROOT, 'build/test/compiled')
 type CommandResult = Readonly<{ output: string; outcome: StageResult }>
 type Report = Readonly<{ stage: string; outcome: StageResult; seconds: number; reasons: readonly string[] }>
 
-/** Runs the stages and returns the exit status: 0 if all passed, 130 after a stop signal, and otherwise 1. */
-export async function runStages(stages: readonly TestStage[]): Promise<number> {
+/**
+ * Runs the stages and returns the exit status: 0 if all passed, 130 after a stop signal, and otherwise 1. Unless
+ * `prepareTests` has just run, the bundle may be missing or stale, so the tests start the sources.
+ */
+export async function runStages(
+  stages: readonly TestStage[],
+  { isPrepared }: Readonly<{ isPrepared: boolean }>,
+): Promise<number> {
   await mkdir(LOGS, { recursive: true })
   // The cache grows with every bundle that a test builds.
   await rm(COMPILE_CACHE_DIRECTORY, { recursive: true, force: true })
@@ -47,7 +54,8 @@ export async function runStages(stages: readonly TestStage[]): Promise<number> {
   for (const stage of stages) {
     process.stdout.write(`── ${stage.name}\n`)
     const startMs = performance.now()
-    const { output, outcome } = await runStage(stage, interrupt.signal)
+    const main = isPrepared && usesTestBundle(stage) ? BUNDLE_MAIN : ''
+    const { output, outcome } = await runStage(stage, main, interrupt.signal)
     const seconds = (performance.now() - startMs) / 1000
 
     if (outcome.counts.failed > 0 || interrupt.signal.aborted) process.stdout.write(`${stripPassedTests(output)}\n`)
@@ -66,8 +74,11 @@ export async function runStages(stages: readonly TestStage[]): Promise<number> {
   return failed > 0 ? 1 : 0
 }
 
-/** Runs all commands of a stage, reports each when it ends, and returns their output in command order. */
-async function runStage(stage: TestStage, interrupt: AbortSignal): Promise<CommandResult> {
+/**
+ * Runs all commands of a stage, reports each when it ends, and returns their output in command order. `main` is the
+ * file with which they start `metallb`, or empty for the sources.
+ */
+async function runStage(stage: TestStage, main: string, interrupt: AbortSignal): Promise<CommandResult> {
   const results = new Map<number, CommandResult>()
   // The workers share this iterator, so each command runs once.
   const waiting = stage.commands.entries()
@@ -79,7 +90,7 @@ async function runStage(stage: TestStage, interrupt: AbortSignal): Promise<Comma
     for (const [at, command] of waiting) {
       if (interrupt.aborted) return
       const startMs = performance.now()
-      const result = await runCommand(stage, command, interrupt)
+      const result = await runCommand(stage, command, main, interrupt)
 
       results.set(at, result)
       const line = formatCommandResult(command, result.outcome, (performance.now() - startMs) / 1000)
@@ -100,14 +111,18 @@ async function runStage(stage: TestStage, interrupt: AbortSignal): Promise<Comma
  * Runs a command to completion and returns its output and result. Spawn failures and timeouts are reported in `output`.
  * The command leads a process group, which is stopped on timeout or when the runner is interrupted.
  */
-async function runCommand(stage: TestStage, command: Command, interrupt: AbortSignal): Promise<CommandResult> {
+async function runCommand(
+  stage: TestStage,
+  command: Command,
+  main: string,
+  interrupt: AbortSignal,
+): Promise<CommandResult> {
   const [executable = '', ...args] = command
 
   const isMatrix = stage.tier === 'test-matrix'
   const timeoutMs = isMatrix ? MATRIX_COMMAND_TIMEOUT_MS : COMMAND_TIMEOUT_MS
   // The matrix measures times and builds releases, so it runs without the compile cache, as users do.
   const cache = isMatrix ? {} : { NODE_COMPILE_CACHE: COMPILE_CACHE_DIRECTORY }
-  const main = usesTestBundle(stage) ? join(import.meta.dirname, 'start-test-bundle.cjs') : ''
   const env = { ...process.env, ...cache, METALLB_TEST_MAIN: main, NO_COLOR: '1', FORCE_COLOR: '0' }
 
   const child = spawn(executable, args, { cwd: ROOT, env, stdio: ['ignore', 'pipe', 'pipe'], detached: true })

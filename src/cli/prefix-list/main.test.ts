@@ -3,12 +3,13 @@ import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
 import { join } from 'node:path'
 import { test } from 'node:test'
+import { METALLB_MAIN } from '../../../test/framework/metallb-main.ts'
 
 const ROOT = join(import.meta.dirname, '../../..')
 
 function runPrefixList(args: readonly string[], objects: readonly object[] = []) {
   const input = JSON.stringify({ apiVersion: 'v1', kind: 'List', items: objects })
-  const argv = [join(ROOT, 'src/main.ts'), 'prefix-list', ...args]
+  const argv = [METALLB_MAIN, 'prefix-list', ...args]
   return spawnSync(process.execPath, argv, { cwd: ROOT, input, encoding: 'utf8' })
 }
 

@@ -12,15 +12,20 @@ import {
   buildNodeObject,
   buildPoolObject,
 } from '../../../test/framework/builders/model/kube-objects.ts'
+import { METALLB_MAIN } from '../../../test/framework/metallb-main.ts'
 import { parseSimulateArgs } from '../../../test/golden/run-simulate.ts'
 import { runSimulate } from './main.ts'
 
-const MAIN = join(import.meta.dirname, '../../main.ts')
 const CONTRACT_DIR = join(import.meta.dirname, '../../../test/golden/contract')
 
 function runSimulateCommand(args: readonly string[], input = '') {
   const env = { ...process.env, NODE_NO_WARNINGS: '1' }
-  return spawnSync(process.execPath, [MAIN, 'simulate', ...args], { cwd: CONTRACT_DIR, input, encoding: 'utf8', env })
+  return spawnSync(process.execPath, [METALLB_MAIN, 'simulate', ...args], {
+    cwd: CONTRACT_DIR,
+    input,
+    encoding: 'utf8',
+    env,
+  })
 }
 
 test('metallb simulate prints JSON and exits with 0 when stdout is not a terminal', () => {

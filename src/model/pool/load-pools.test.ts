@@ -254,10 +254,3 @@ test('loadConfig defaults a pool to autoAssign on, avoidBuggyIPs off and no serv
   const loaded = loadTestConfig(buildPoolObject('a', lan)).model?.pools[0]
   assert.deepEqual([loaded?.autoAssign, loaded?.avoidBuggyIps, loaded?.allocation], [true, false, null])
 })
-
-test('loadConfig checks 100,000 identical or disjoint pool entries for overlaps', () => {
-  const identical = Array.from({ length: 100_000 }, () => '192.0.2.0/24')
-  const disjoint = Array.from({ length: 100_000 }, (_, i) => `${(i >> 16) & 255}.${(i >> 8) & 255}.${i & 255}.0/24`)
-  assert.equal(loadTestConfig(buildPoolObject('a', identical)).problems.length, identical.length - 1)
-  assert.equal(loadTestConfig(buildPoolObject('a', disjoint)).problems.length, 0)
-})

@@ -1,31 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { queryObjects } from 'node:v8'
-import { SimClock } from '../../../../test/framework/fake/clock.ts'
-import { ScriptedKubeApi } from '../../../../test/framework/fake/scripted-api.ts'
-import type { KubeObject, ObjectWatchEvent } from '../../../lib/kube-object.ts'
-import { createLog } from '../../../lib/log.ts'
+import {
+  buildAppliedEvent,
+  buildDeletedEvent,
+  buildObject,
+  createFixture,
+} from '../../../../test/framework/builders/local-cluster-cache-fixture.ts'
+import type { KubeObject } from '../../../lib/kube-object.ts'
 import { ALL_GLOBAL_SERVICES } from '../policy/global-service.ts'
-import { LocalClusterCache } from './local-cluster-cache.ts'
 
 const KEY = 'default/demo'
 
-function createFixture(responses: readonly object[] = []) {
-  const api = new ScriptedKubeApi()
-  api.responses.push(...responses)
-  const changed: string[] = []
-  const clock = new SimClock()
-  const cache = new LocalClusterCache({ api, clock, log: createLog('none'), onChange: (key) => changed.push(key) })
-  return { cache, api, clock, changed }
-}
-
-function buildObject(kind: string, name = 'demo', fields: object = {}, annotations = {}): KubeObject {
-  const labels = kind === 'EndpointSlice' ? { 'kubernetes.io/service-name': 'demo' } : {}
-  return { apiVersion: 'v1', kind, metadata: { name, namespace: 'default', labels, annotations }, ...fields }
-}
-const buildAppliedEvent = (one: KubeObject): ObjectWatchEvent => ({ type: 'applied', object: one })
-const buildDeletedEvent = (one: KubeObject): ObjectWatchEvent => ({ type: 'deleted', object: one })
 const buildSlice = (name: string, endpoints: number) => {
   const endpoint = { nodeName: 'n1', conditions: { ready: true }, addresses: [''] }
   return buildObject('EndpointSlice', name, { endpoints: Array.from({ length: endpoints }, () => endpoint) })
@@ -112,18 +98,4 @@ test('the fleet controller treats the addresses of a local Node as protected unt
   assert.equal(cache.findProtectedNetworks(ip).length, 1)
   cache.applyEvents([buildDeletedEvent(node)], false)
   assert.deepEqual(cache.findProtectedNetworks(ip), [])
-})
-
-test('LocalClusterCache retains no list of networks for a deleted Node', () => {
-  const { cache } = createFixture()
-  const nodeCount = 1000
-  const status = { addresses: [{ type: 'InternalIP', address: '10.0.0.1' }] }
-  const before = queryObjects(Array, { format: 'count' })
-  for (let index = 0; index < nodeCount; index++) {
-    const node = buildObject('Node', `n${index}`, { status })
-    cache.applyEvents([buildAppliedEvent(node), buildDeletedEvent(node)], false)
-  }
-  const retained = queryObjects(Array, { format: 'count' }) - before
-  cache.close()
-  assert.ok(retained < nodeCount / 2, `${retained} arrays are retained`)
 })

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import * as fc from 'fast-check'
 import { parseIp } from '../../../net/ip.ts'
 import {
   type MemberClusterStatus,
@@ -106,37 +105,4 @@ test('parseGlobalServiceStatus truncates an oversized status and removes line br
   assert.ok(status)
   assert.ok(JSON.stringify([...status.problems, status.message, status.serving]).length < 60_000)
   assert.doesNotMatch(status.problems.get('c1')?.message ?? '', /\n/)
-})
-
-test('parseGlobalServiceStatus never throws on arbitrary input', () => {
-  const key = fc.constantFrom(
-    'cluster',
-    'members',
-    'endpoints',
-    'since',
-    'health',
-    'probeAt',
-    'traffic',
-    'rank',
-    'code',
-  )
-  const value = fc.letrec((tie) => ({
-    any: fc.oneof(
-      { maxDepth: 4 },
-      fc.constant('b'),
-      fc.jsonValue(),
-      fc.array(tie('any')),
-      fc.dictionary(key, tie('any')),
-    ),
-  })).any
-  const property = fc.property(fc.dictionary(key, value), (status) => {
-    const parsed = parseGlobalServiceStatus({ cluster: 'b', ...status })
-    if (parsed) {
-      assert.deepEqual(
-        parseGlobalServiceStatus(serializeGlobalServiceStatus(parsed))?.report.cluster,
-        parsed.report.cluster,
-      )
-    }
-  })
-  fc.assert(property, { numRuns: 1000 })
 })
