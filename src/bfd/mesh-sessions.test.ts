@@ -6,6 +6,7 @@ import { SimBfdFastPath } from '../../test/framework/fake/bfd-fast-path.ts'
 import { SimClock } from '../../test/framework/fake/clock.ts'
 import { SimNetwork } from '../../test/framework/fake/network.ts'
 import { SuspendableClock } from '../../test/framework/fake/suspendable-clock.ts'
+import { createSeededRandom } from '../../test/framework/seeded-random.ts'
 import { createLog } from '../lib/log.ts'
 import type { DatagramSocket, SocketAddress, SocketFactory } from '../net/socket-interfaces.ts'
 import { decodeControlPacket, encodeControlPacket } from './codec.ts'
@@ -23,14 +24,6 @@ const instanceIds = new Map<string, string>()
 
 /** Counter that gives every speaker instance a different random seed. */
 let seeds = 0
-function createRandom(seed: number): () => number {
-  let state = seed
-  return () => {
-    state = (Math.imul(state, 1_103_515_245) + 12_345) >>> 0
-    return state / 2 ** 32
-  }
-}
-
 /** The BFD mesh of one speaker on a simulated host. The speaker's name is its address. */
 class SimSpeaker {
   readonly reports: string[] = []
@@ -40,11 +33,12 @@ class SimSpeaker {
   readonly mesh: BfdMeshSessions
   /** Datagrams that the speaker has sent. They and its socket are exposed for replay attacks. */
   readonly sentDatagrams: Uint8Array[] = []
+  readonly destinations: string[] = []
   socket: DatagramSocket | undefined
 
   constructor(env: SimEnv, address: string, overrides: Overrides = {}) {
     this.clock = new SuspendableClock(env.clock)
-    const random = createRandom(++seeds)
+    const random = createSeededRandom(++seeds)
     const instanceId = `start ${seeds}`
     instanceIds.set(address, instanceId)
     this.fastPath = new SimBfdFastPath({
@@ -87,6 +81,7 @@ class SimSpeaker {
       const socket = await network.bindDatagrams(binding)
       const send = (to: SocketAddress, bytes: Uint8Array) => {
         this.sentDatagrams.push(bytes)
+        this.destinations.push(to.address)
         socket.send(to, bytes)
       }
       this.socket = { local: socket.local, send, close: () => socket.close() }
@@ -291,12 +286,17 @@ test('BFD mesh reports a suspended speaker as lost, but that speaker reports no 
 
 test('BFD mesh keeps sessions with unchanged peers and replaces a session whose endpoint changes', async () => {
   const { clock, a, b } = await startPair()
-  const sent = b.sentDatagrams.length
+
   b.setPeers(A, '192.0.2.3')
   b.setPeers(A, '192.0.2.3')
   await clock.advance(1)
-  assert.equal(b.sentDatagrams.length - sent, 1, 'expected exactly one packet, to the new peer')
+  assert.deepEqual(
+    b.destinations.filter((address) => address !== A),
+    ['192.0.2.3'],
+    'the new peer gets one packet',
+  )
   assert.equal(b.isUp(A), true)
+
   a.mesh.set([{ name: B, address: B, port: PORT + 1, instanceId: instanceIds.get(B) ?? '' }])
   assert.equal(a.isUp(B), false)
   assert.deepEqual(a.reports, [`up ${B}`])

@@ -5,7 +5,7 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { createSeededRandom } from '../../test/fuzz/manifest-mutator.ts'
+import { createSeededRandom } from '../../test/framework/seeded-random.ts'
 import { INITIAL_CAPABILITY_FALLBACK } from './capability-fallback.ts'
 import { type BgpSessionConfig, buildLocalOpen } from './capability-negotiation.ts'
 import type { BgpMessage, OpenMessage } from './codec/message-types.ts'

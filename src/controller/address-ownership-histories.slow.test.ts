@@ -11,6 +11,7 @@ import {
   GATEWAY_CLASS_SPEC,
   HOUR_MS,
 } from '../../test/framework/builders/ipam/controller-fixture.ts'
+import { createSeededRandomInt, type RandomInt } from '../../test/framework/seeded-random.ts'
 
 const POOL_SIZE = 7
 const ADDRESSES = Array.from({ length: POOL_SIZE }, (_, index) => `192.0.2.${index + 1}`)
@@ -28,10 +29,10 @@ class History {
   readonly #expected = new Map<string, Readonly<{ address: string; untilMs: number }>>()
   readonly #steps: string[] = []
   readonly #coverage: Coverage
-  #state: number
+  readonly #randomInt: RandomInt
 
   constructor(seed: number, coverage: Coverage) {
-    this.#state = Math.imul(seed, 0x9e3779b1)
+    this.#randomInt = createSeededRandomInt(seed)
     this.#coverage = coverage
     this.#steps.push(`seed ${seed}`)
   }
@@ -138,8 +139,7 @@ class History {
   }
 
   #pick<T>(choices: readonly T[]): T {
-    this.#state = (Math.imul(this.#state, 1664525) + 1013904223) >>> 0
-    return choices[(this.#state >>> 12) % choices.length] ?? assert.fail('cannot pick from an empty list')
+    return choices[this.#randomInt(choices.length)] ?? assert.fail('cannot pick from an empty list')
   }
 }
 

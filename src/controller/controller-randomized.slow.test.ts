@@ -8,6 +8,7 @@ import { test } from 'node:test'
 import { buildPoolObject } from '../../test/framework/builders/model/kube-objects.ts'
 import { SimControllerReplica } from '../../test/framework/fake/controller-replica.ts'
 import { MemoryApiServer } from '../../test/framework/fake/memory-api-server.ts'
+import { createSeededRandomInt, type RandomInt } from '../../test/framework/seeded-random.ts'
 import { parseServiceStatus } from '../ipam/service-status.ts'
 import type { KubeObject } from '../lib/kube-object.ts'
 import { Controller } from './controller.ts'
@@ -17,7 +18,6 @@ const SEED = Number(process.env['FUZZ_SEED'] ?? 1)
 const STEPS = 40
 const NAMES = 20
 
-type RandomInt = (sides: number) => number
 type ServiceGenerator = (roll: RandomInt) => Readonly<{ spec?: object; annotations?: Readonly<Record<string, string>> }>
 
 /** Generators for the kinds of request that a user can make in a Service. */
@@ -53,8 +53,8 @@ class History {
   #uids = 0
 
   constructor(seed: number) {
-    this.#roll = createRandomInt(seed)
-    this.#rollDelay = createRandomInt(seed)
+    this.#roll = createSeededRandomInt(seed)
+    this.#rollDelay = createSeededRandomInt(seed)
     this.api.apply(...POOLS.slice(0, 1 + this.#roll(POOLS.length)).flat())
   }
 
@@ -147,14 +147,6 @@ async function waitUntilIdle({ controller }: SimControllerReplica): Promise<void
   for (let times = 0; times < 5; times++) {
     await controller.idle()
     await waitTicks(10)
-  }
-}
-
-function createRandomInt(seed: number): RandomInt {
-  let state = seed
-  return (sides) => {
-    state = (state * 1_103_515_245 + 12_345) % 2_147_483_648
-    return Math.floor((state / 2_147_483_648) * sides)
   }
 }
 

@@ -9,6 +9,7 @@ import {
 } from '../../test/framework/builders/model/kube-objects.ts'
 import { MemoryApiServer } from '../../test/framework/fake/memory-api-server.ts'
 import { waitTimerTicks } from '../../test/framework/fake/timer-ticks.ts'
+import { createSeededRandomInt } from '../../test/framework/seeded-random.ts'
 import { buildImpactWarnings } from '../admission/impact-warnings.ts'
 import { buildImpactAnalysisInput } from '../cluster-state/service-cache.ts'
 import { AllocationTable } from '../ipam/allocation-table.ts'
@@ -426,11 +427,7 @@ test('Controller writes exact pool counters, including values beyond double prec
 test('Controller never assigns an address twice or leaves one unused when writes fail (randomized)', async () => {
   for (let seed = 1; seed <= 20; seed++) {
     const { api, controller } = await createFixture(buildPool('a', '192.0.2.10-192.0.2.17'))
-    let state = seed
-    const next = (bound: number) => {
-      state = (state * 1_103_515_245 + 12_345) % 2_147_483_648
-      return Math.floor((state / 2_147_483_648) * bound)
-    }
+    const next = createSeededRandomInt(seed)
     for (let step = 0; step < 120; step++) {
       const name = `s${next(14)}`
       if (next(3) === 0) api.delete('Service', 'default', name)

@@ -11,13 +11,14 @@ import {
 } from '../../test/framework/builders/ipam/leader-failover-fixture.ts'
 import { SimControllerReplica } from '../../test/framework/fake/controller-replica.ts'
 import { MemoryApiServer } from '../../test/framework/fake/memory-api-server.ts'
+import { createSeededRandomInt } from '../../test/framework/seeded-random.ts'
 
 test('Controller never duplicates or loses an address when leaders overlap, pause, hand over and crash (200 random runs)', async () => {
   for (let seed = 1; seed <= 200; seed++) await runRandomHistory(seed)
 })
 
 async function runRandomHistory(seed: number): Promise<void> {
-  const roll = createRandomInt(seed)
+  const roll = createSeededRandomInt(seed)
   const api = new MemoryApiServer({ versioned: true })
   api.apply(POOL)
   const startReplica = async () => {
@@ -88,12 +89,4 @@ function assertValidAssignments(api: MemoryApiServer, label: string): void {
     Math.min(POOL_SIZE, held.length),
     `${label}: a Service is pending although the pool has free addresses: ${JSON.stringify([...readAssignments(api)])}`,
   )
-}
-
-function createRandomInt(seed: number): (sides: number) => number {
-  let state = seed
-  return (sides) => {
-    state = (state * 1_103_515_245 + 12_345) % 2_147_483_648
-    return Math.floor((state / 2_147_483_648) * sides)
-  }
 }

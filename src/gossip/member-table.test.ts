@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { createSeededRandom } from '../../test/framework/seeded-random.ts'
 import { MAX_INCARNATION, MEMBERLIST_VERSIONS, type Member } from './member.ts'
 import { MAX_MEMBERS, MemberTable, scalePushPullIntervalMs } from './member-table.ts'
 
@@ -12,17 +13,8 @@ function buildMember(name: string, state: Member['state'] = 'alive', sinceMs = 0
 
 function buildTable(...members: readonly Member[]): MemberTable {
   const table = new MemberTable(buildMember('self'))
-  for (const one of members) assert.ok(table.add(one, createSeededRandom()))
+  for (const one of members) assert.ok(table.add(one, createSeededRandom(7)))
   return table
-}
-
-/** Returns a deterministic pseudo-random number generator. */
-function createSeededRandom(seed = 7): () => number {
-  let state = seed
-  return () => {
-    state = (state * 16_807) % 2_147_483_647
-    return state / 2_147_483_647
-  }
 }
 
 test('MemberTable probes each live remote member once per round and shuffles the order between rounds', () => {
@@ -32,7 +24,7 @@ test('MemberTable probes each live remote member once per round and shuffles the
     buildMember('dead', 'dead'),
     buildMember('left', 'left'),
   )
-  const random = createSeededRandom()
+  const random = createSeededRandom(7)
   const round = (): string[] => names.map(() => table.nextToProbe(-1, random)?.name ?? '')
   const [first, second] = [round(), round()]
   assert.deepEqual(first.toSorted(), names.toSorted())
@@ -41,8 +33,8 @@ test('MemberTable probes each live remote member once per round and shuffles the
 })
 
 test('MemberTable.nextToProbe returns null if there is no other live member', () => {
-  assert.equal(buildTable().nextToProbe(0, createSeededRandom()), null)
-  assert.equal(buildTable(buildMember('dead', 'dead')).nextToProbe(-1, createSeededRandom()), null)
+  assert.equal(buildTable().nextToProbe(0, createSeededRandom(7)), null)
+  assert.equal(buildTable(buildMember('dead', 'dead')).nextToProbe(-1, createSeededRandom(7)), null)
 })
 
 test('MemberTable reaps long-dead members at the end of a probe round and frees their names', () => {
@@ -52,7 +44,7 @@ test('MemberTable reaps long-dead members at the end of a probe round and frees 
     buildMember('left', 'left', 300),
     buildMember('suspect', 'suspect', 0),
   )
-  const random = createSeededRandom()
+  const random = createSeededRandom(7)
   for (let i = 0; i < 6; i++) table.nextToProbe(200, random)
   assert.deepEqual(
     table
@@ -70,7 +62,7 @@ test('MemberTable records the last incarnation of a reaped member, capped below 
   const gone = { ...buildMember('gone', 'dead'), incarnation: 7 }
   const table = buildTable(gone, { ...buildMember('poisoned', 'left'), incarnation: MAX_INCARNATION }, buildMember('a'))
   assert.equal(table.getReapedIncarnation('gone'), 0)
-  for (let i = 0; i < 4; i++) table.nextToProbe(200, createSeededRandom())
+  for (let i = 0; i < 4; i++) table.nextToProbe(200, createSeededRandom(7))
   assert.equal(table.size, 2)
   assert.deepEqual(
     ['gone', 'poisoned', 'a'].map((name) => table.getReapedIncarnation(name)),
@@ -80,7 +72,7 @@ test('MemberTable records the last incarnation of a reaped member, capped below 
 
 test('MemberTable inserts a new member at a random position in the probe order', () => {
   const positions = new Set<number>()
-  const random = createSeededRandom()
+  const random = createSeededRandom(7)
   for (let run = 0; run < 50; run++) {
     const table = buildTable(...['a', 'b', 'c', 'd'].map((name) => buildMember(name)))
     table.add(buildMember('new'), random)
@@ -91,9 +83,9 @@ test('MemberTable inserts a new member at a random position in the probe order',
 
 test('MemberTable rejects duplicate names and members beyond MAX_MEMBERS', () => {
   const table = buildTable(buildMember('a'))
-  assert.equal(table.add(buildMember('a'), createSeededRandom()), false)
-  for (let i = table.size; i < MAX_MEMBERS; i++) table.add(buildMember(`n${i}`), createSeededRandom())
-  assert.equal(table.add(buildMember('one too many'), createSeededRandom()), false)
+  assert.equal(table.add(buildMember('a'), createSeededRandom(7)), false)
+  for (let i = table.size; i < MAX_MEMBERS; i++) table.add(buildMember(`n${i}`), createSeededRandom(7))
+  assert.equal(table.add(buildMember('one too many'), createSeededRandom(7)), false)
   assert.equal(table.size, MAX_MEMBERS)
 })
 
@@ -108,7 +100,7 @@ for (const { size, count } of [
       ...Array.from({ length: size }, (_, index) => buildMember(`m${index}`)),
       buildMember('dead', 'dead'),
     )
-    const random = createSeededRandom()
+    const random = createSeededRandom(7)
     const seen = new Set<string>()
     for (let run = 0; run < 200; run++) {
       const picked = table.pickRandom(count, random, ({ state }) => state === 'alive').map(({ name }) => name)

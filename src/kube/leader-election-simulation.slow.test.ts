@@ -6,6 +6,7 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { createSeededRandomInt } from '../../test/framework/seeded-random.ts'
 import {
   createLeaderElectionState,
   holdsLease,
@@ -166,17 +167,9 @@ class SimulatedReplica {
   }
 }
 
-function createRandom(seed: number): (sides: number) => number {
-  let state = seed
-  return (sides) => {
-    state = (state * 1_103_515_245 + 12_345) % 2_147_483_648
-    return Math.floor((state / 2_147_483_648) * sides)
-  }
-}
-
 test('leader election never has two leaders and always recovers one, in 500 random histories of three replicas', () => {
   for (let seed = 1; seed <= 500; seed++) {
-    const roll = createRandom(seed)
+    const roll = createSeededRandomInt(seed)
     const simulation = new ElectionSimulation()
     const addReplica = () =>
       simulation.replicas.push(new SimulatedReplica(simulation, `m${simulation.replicas.length}`, roll))
@@ -214,7 +207,7 @@ test('leader election never has two leaders and always recovers one, in 500 rand
 
 test('leader election with a Lease of 4 s fails over within 4.5 s of a crash and 0.5 s of a graceful stop', () => {
   for (let seed = 1; seed <= 100; seed++) {
-    const roll = createRandom(seed)
+    const roll = createSeededRandomInt(seed)
     const simulation = new ElectionSimulation()
     simulation.isApiReliable = true
     for (const name of ['a', 'b', 'c']) simulation.replicas.push(new SimulatedReplica(simulation, name, roll))

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { createSeededRandomInt } from '../../test/framework/seeded-random.ts'
 import { decodeHex } from '../net/mac-and-hex.ts'
 import { parseSavedTcpSyn, type TcpSynSecurityInfo } from './bgp-tcp-listen.ts'
 
@@ -96,8 +97,7 @@ for (const { name, text, expected } of HEADERS) {
 
 test('the TCP SYN parser of the BGP listener never throws on randomly mutated headers', () => {
   const vectors = HEADERS.map(({ text }) => hex(text)).filter(({ length }) => length > 0)
-  let state = 1
-  const random = (below: number) => (state = (state * 48_271) % 2_147_483_647) % below
+  const random = createSeededRandomInt(1)
   for (let round = 0; round < 20_000; round++) {
     const bytes = vectors[round % vectors.length]?.slice() ?? new Uint8Array()
     for (let i = random(4); i >= 0; i--) bytes[random(bytes.length)] = random(256)

@@ -12,7 +12,7 @@ import { isPodReady, METALLB_NAMESPACE_ARGS, runKubectl, waitForSpeakerPod } fro
 import { listCgroupPids } from '../framework/cluster/host-isolation.ts'
 import { pollUntil } from '../framework/netns/poll.ts'
 import { readFileIfExists } from '../framework/netns/read-file-if-exists.ts'
-import { createSeededRandom } from '../fuzz/manifest-mutator.ts'
+import { createSeededRandom } from '../framework/seeded-random.ts'
 import type { BrokenConnection } from './connections-client.ts'
 import type { ConnectionForwardingFixture } from './connections-fixture.ts'
 

@@ -24,8 +24,9 @@ import {
   buildPoolObject,
   NAMESPACE,
 } from '../framework/builders/model/kube-objects.ts'
+import { createSeededRandom } from '../framework/seeded-random.ts'
 import { readNormalizedCpuMs } from './cpu-budget.ts'
-import { createSeededRandom, generateMutatedManifest } from './manifest-mutator.ts'
+import { generateMutatedManifest } from './manifest-mutator.ts'
 
 const SEED = Number(process.env['FUZZ_SEED'] ?? 1)
 const SECONDS = Number(process.env['FUZZ_SECONDS'] ?? 5)

@@ -10,6 +10,7 @@ import {
 } from '../../src/bfd/codec.ts'
 import { BfdMeshSessions } from '../../src/bfd/mesh-sessions.ts'
 import { createLog } from '../../src/lib/log.ts'
+import { createSeededRandom } from '../framework/seeded-random.ts'
 import {
   assertValidSessionConfig,
   buildBfdCorpus,
@@ -17,7 +18,6 @@ import {
   mutateBfdPacket,
   RecordingBfdFastPath,
 } from './bfd-fixture.ts'
-import { createSeededRandom } from './manifest-mutator.ts'
 
 test(`the BFD decoder returns a packet that round-trips or a named error for each of ${FUZZ_RUNS} mutated packets`, () => {
   const random = createSeededRandom(5880)

@@ -9,6 +9,7 @@ import { CONTROL_PACKET_BYTES, encodeControlPacket } from '../../src/bfd/codec.t
 import { type BfdProfileTimers, type BfdSessionConfig, BfdSessionManager } from '../../src/bfd/session-manager.ts'
 import { createLog } from '../../src/lib/log.ts'
 import { SimClock } from '../framework/fake/clock.ts'
+import { createSeededRandom } from '../framework/seeded-random.ts'
 import {
   assertValidSessionConfig,
   buildBfdCorpus,
@@ -16,7 +17,6 @@ import {
   mutateBfdPacket,
   RecordingBfdFastPath,
 } from './bfd-fixture.ts'
-import { createSeededRandom } from './manifest-mutator.ts'
 
 const PROFILE = { transmitMs: 100, receiveMs: 100, detectMult: 4, echoMs: null, passive: false, minTtl: 1 }
 const PROFILES: readonly BfdProfileTimers[] = [

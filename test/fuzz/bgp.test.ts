@@ -17,6 +17,7 @@ import { packAnnouncements } from '../../src/bgp/codec/update-encode.ts'
 import { ADDRESS_BITS, parseIp } from '../../src/net/ip.ts'
 import { decodeHex, encodeHex } from '../../src/net/mac-and-hex.ts'
 import { type Cidr, maskIp } from '../../src/net/prefix.ts'
+import { createSeededRandom } from '../framework/seeded-random.ts'
 import {
   BGP_TEST_VECTORS,
   FOUR_OCTET_AS_OPTIONS,
@@ -26,7 +27,6 @@ import {
   TWO_OCTET_AS_OPTIONS,
 } from './bgp-vectors.ts'
 import { readNormalizedCpuMs } from './cpu-budget.ts'
-import { createSeededRandom } from './manifest-mutator.ts'
 
 const SEED = Number(process.env['FUZZ_SEED'] ?? 1)
 const SECONDS = Number(process.env['FUZZ_SECONDS'] ?? 4)

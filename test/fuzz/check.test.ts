@@ -11,8 +11,9 @@ import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { runCheck } from '../../src/cli/check/main.ts'
 import { snapshotProcessEnv } from '../../src/cli/exit-codes-and-output.ts'
+import { createSeededRandom } from '../framework/seeded-random.ts'
 import { measureCostInYamlMb, readNormalizedCpuMs } from './cpu-budget.ts'
-import { createSeededRandom, generateMutatedManifest } from './manifest-mutator.ts'
+import { generateMutatedManifest } from './manifest-mutator.ts'
 import { WORST_CASE_YAML } from './worst-case-yaml.ts'
 
 const SEED = Number(process.env['FUZZ_SEED'] ?? 1)

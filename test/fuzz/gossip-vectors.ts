@@ -296,7 +296,7 @@ export const LZW_DIGESTS: readonly Readonly<{ count: number; modulus: number; by
 
 /**
  * Returns the high bytes of a linear congruential sequence (multiplier 1664525, increment 1013904223, seed 1), each
- * modulo `modulus`.
+ * modulo `modulus`. The recorded digests depend on this sequence, so the tests' seeded generator cannot replace it.
  */
 export function generateLcgBytes(count: number, modulus: number): Uint8Array {
   let state = 1

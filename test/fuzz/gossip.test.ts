@@ -20,6 +20,7 @@ import {
   wrapCompressed,
 } from '../../src/gossip/udp-packet-codec.ts'
 import { decodeHex } from '../../src/net/mac-and-hex.ts'
+import { createSeededRandom } from '../framework/seeded-random.ts'
 import { readNormalizedCpuMs } from './cpu-budget.ts'
 import {
   COMPRESSED_STREAMS,
@@ -31,7 +32,6 @@ import {
   SERF_KEY,
   STREAMS,
 } from './gossip-vectors.ts'
-import { createSeededRandom } from './manifest-mutator.ts'
 
 const SEED = Number(process.env['FUZZ_SEED'] ?? 1)
 const SECONDS = Number(process.env['FUZZ_SECONDS'] ?? 4)

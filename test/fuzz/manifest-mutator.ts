@@ -44,20 +44,6 @@ const FRAGMENTS = [
 ]
 
 /**
- * Returns a seeded pseudo-random generator (mulberry32) for numbers in [0, 1), which is good enough for choosing
- * mutations.
- */
-export function createSeededRandom(seed: number): () => number {
-  let state = seed >>> 0
-  return () => {
-    state = (state + 0x6d2b79f5) >>> 0
-    let value = Math.imul(state ^ (state >>> 15), state | 1)
-    value ^= value + Math.imul(value ^ (value >>> 7), value | 61)
-    return ((value ^ (value >>> 14)) >>> 0) / 4_294_967_296
-  }
-}
-
-/**
  * Returns a randomly mutated manifest from the corpus. Most mutations are small, because input that stays valid reaches
  * the most validation rules.
  */

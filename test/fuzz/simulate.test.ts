@@ -10,9 +10,10 @@ import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { snapshotProcessEnv } from '../../src/cli/exit-codes-and-output.ts'
 import { runSimulate } from '../../src/cli/simulate/main.ts'
+import { createSeededRandom } from '../framework/seeded-random.ts'
 import { parseSimulateArgs } from '../golden/run-simulate.ts'
 import { measureCostInYamlMb, readNormalizedCpuMs } from './cpu-budget.ts'
-import { createSeededRandom, generateMutatedManifest } from './manifest-mutator.ts'
+import { generateMutatedManifest } from './manifest-mutator.ts'
 import { WORST_CASE_YAML } from './worst-case-yaml.ts'
 
 const SEED = Number(process.env['FUZZ_SEED'] ?? 1)

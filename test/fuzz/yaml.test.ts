@@ -6,6 +6,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { type ManifestFile, parseManifestFile } from '../../src/manifests/parse-manifest.ts'
+import { createSeededRandom } from '../framework/seeded-random.ts'
 import { readNormalizedCpuMs } from './cpu-budget.ts'
 
 const SEED = Number(process.env['FUZZ_SEED'] ?? 1)
@@ -98,17 +99,6 @@ const FRAGMENTS = [
   '"items":[',
   '  ',
 ]
-
-/** Returns a seeded pseudo-random generator (mulberry32), which is good enough for choosing mutations. */
-function createSeededRandom(seed: number): () => number {
-  let state = seed >>> 0
-  return () => {
-    state = (state + 0x6d2b79f5) >>> 0
-    let value = Math.imul(state ^ (state >>> 15), state | 1)
-    value ^= value + Math.imul(value ^ (value >>> 7), value | 61)
-    return ((value ^ (value >>> 14)) >>> 0) / 4_294_967_296
-  }
-}
 
 function mutate(random: () => number): Buffer {
   const randomBelow = (limit: number): number => Math.floor(random() * limit)

@@ -11,7 +11,7 @@ import { DATA_PATH_PROBE_ANNOTATION } from '../../src/diagnostics/data-path-resu
 import { POLL_INTERVAL_MS } from '../../src/features/traffic/speaker/counter-poller.ts'
 import { runIp } from '../framework/netns/network-namespace.ts'
 import { waitUntil } from '../framework/netns/poll.ts'
-import { createSeededRandom } from '../fuzz/manifest-mutator.ts'
+import { createSeededRandom } from '../framework/seeded-random.ts'
 import { assertEvenLoad, assertFlowsSurvive } from '../integration/apiserver/load-balancing/assertions.ts'
 import { type BalancingCluster, createBalancingCluster } from '../integration/apiserver/load-balancing/cluster.ts'
 import {

@@ -16,6 +16,7 @@ import { SimBfdFastPath } from '../framework/fake/bfd-fast-path.ts'
 import { SimClock } from '../framework/fake/clock.ts'
 import { SimNetwork } from '../framework/fake/network.ts'
 import { SuspendableClock } from '../framework/fake/suspendable-clock.ts'
+import { createSeededRandom } from '../framework/seeded-random.ts'
 
 export const ADDRESS_A = '192.0.2.1'
 export const ADDRESS_B = '192.0.2.2'
@@ -63,14 +64,6 @@ export function buildBfdConfig(
 
 /** Counter that gives each router instance its own seed, so that discriminators differ between routers and restarts. */
 let lastSeed = 0
-function createSeededRandom(seed: number): () => number {
-  let state = seed
-  return () => {
-    state = (Math.imul(state, 1_103_515_245) + 12_345) >>> 0
-    return state / 2 ** 32
-  }
-}
-
 export type SentBfdPacket = Readonly<{
   atMs: number
   to: SocketAddress

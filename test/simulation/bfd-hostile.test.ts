@@ -6,7 +6,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { type BfdControlPacket, encodeControlPacket } from '../../src/bfd/codec.ts'
-import { createSeededRandom } from '../fuzz/manifest-mutator.ts'
+import { createSeededRandom } from '../framework/seeded-random.ts'
 import {
   ADDRESS_A,
   ADDRESS_B,

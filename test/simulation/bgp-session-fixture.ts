@@ -17,7 +17,7 @@ import type { ByteStream, SocketAddress, SocketFactory } from '../../src/net/soc
 import { SimClock } from '../framework/fake/clock.ts'
 import { SimNetwork } from '../framework/fake/network.ts'
 import { SuspendableClock } from '../framework/fake/suspendable-clock.ts'
-import { createSeededRandom } from '../fuzz/manifest-mutator.ts'
+import { createSeededRandom } from '../framework/seeded-random.ts'
 
 export const LOCAL_ADDRESS = '10.0.0.1'
 export const PEER_ADDRESS = '10.0.0.2'

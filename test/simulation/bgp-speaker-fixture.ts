@@ -26,7 +26,7 @@ import { SimBgpNetwork, type SimPeerSockets } from '../framework/fake/bgp-socket
 import { SimClock } from '../framework/fake/clock.ts'
 import { SimNetwork } from '../framework/fake/network.ts'
 import { SuspendableClock } from '../framework/fake/suspendable-clock.ts'
-import { createSeededRandom } from '../fuzz/manifest-mutator.ts'
+import { createSeededRandom } from '../framework/seeded-random.ts'
 
 export const BGP_PORT = 179
 const NODE_ASN = 64_500

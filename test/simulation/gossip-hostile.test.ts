@@ -12,7 +12,8 @@ import type { GossipMessage } from '../../src/gossip/messages.ts'
 import { encodeGossipStream } from '../../src/gossip/tcp-stream-codec.ts'
 import { encodeGossipPacket, type GossipWireConfig } from '../../src/gossip/udp-packet-codec.ts'
 import type { ByteStream, DatagramSocket, SocketFactory } from '../../src/net/socket-interfaces.ts'
-import { createSeededRandom, SimMemberlistCluster, type SimMemberlistNode } from './memberlist-fixture.ts'
+import { createSeededRandom } from '../framework/seeded-random.ts'
+import { SimMemberlistCluster, type SimMemberlistNode } from './memberlist-fixture.ts'
 
 const PORT = 7946
 const ATTACKER_ADDRESS = '10.66.6.6'

@@ -7,7 +7,8 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { MEMBERLIST_VERSIONS, parseMemberAddress } from '../../src/gossip/member.ts'
 import type { MemberlistOptions } from '../../src/gossip/memberlist.ts'
-import { buildLanConfig, createSeededRandom, getNodeAddress, SimMemberlistCluster } from './memberlist-fixture.ts'
+import { createSeededRandom } from '../framework/seeded-random.ts'
+import { buildLanConfig, getNodeAddress, SimMemberlistCluster } from './memberlist-fixture.ts'
 
 /** Builds alive members to preload into a node, each with `metaBytes` of incompressible metadata. */
 function buildFakeMembers(from: number, count: number, metaBytes = 0): NonNullable<MemberlistOptions['known']> {

@@ -3,7 +3,7 @@
  * Generates clusters of Cilium, kube-vip and k3s for the property test of `metallb import`. Each scenario says by
  * construction which of its Services cannot keep their address, so the oracle uses no code of the allocator.
  */
-import { createSeededRandom } from '../framework/fake/speaker-cluster.ts'
+import { createSeededRandom } from '../framework/seeded-random.ts'
 
 const NAMESPACES = ['shop', 'blog', 'dns']
 const NODE_ADDRESSES = ['192.168.9.11', '192.168.9.12', '192.168.9.13']

@@ -13,6 +13,7 @@ import type { SocketFactory } from '../../src/net/socket-interfaces.ts'
 import { SimClock } from '../framework/fake/clock.ts'
 import { SimNetwork } from '../framework/fake/network.ts'
 import { SuspendableClock } from '../framework/fake/suspendable-clock.ts'
+import { createSeededRandom } from '../framework/seeded-random.ts'
 
 const PORT = 7946
 
@@ -182,15 +183,4 @@ export function getNodeAddress(number: number): string {
 /** Returns memberlist's LAN configuration with the given overrides. */
 export function buildLanConfig(changes: Partial<GossipConfig>): GossipConfig {
   return { ...LAN_GOSSIP_CONFIG, ...changes }
-}
-
-/** Returns a deterministic pseudo-random generator (mulberry32) of numbers in [0, 1). */
-export function createSeededRandom(seed: number): () => number {
-  let state = seed >>> 0
-  return () => {
-    state = (state + 0x6d2b_79f5) >>> 0
-    let mixed = Math.imul(state ^ (state >>> 15), state | 1)
-    mixed ^= mixed + Math.imul(mixed ^ (mixed >>> 7), mixed | 61)
-    return ((mixed ^ (mixed >>> 14)) >>> 0) / 2 ** 32
-  }
 }

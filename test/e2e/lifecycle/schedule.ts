@@ -4,7 +4,7 @@
  * settles before the next one. Every other round has only harmless events, because an event that may interrupt Services
  * would excuse the interruptions of all that overlap it.
  */
-import { createSeededRandom } from '../../fuzz/manifest-mutator.ts'
+import { createSeededRandom } from '../../framework/seeded-random.ts'
 
 type EventTraits = Readonly<{
   /** Whether the event must not interrupt Services (docs/concepts/failure-scenarios.md). */

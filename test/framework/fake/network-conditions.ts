@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Models delay, packet loss and partitions between simulated hosts, which are identified by number. */
-import { createSeededRandom } from '../../fuzz/manifest-mutator.ts'
+import { createSeededRandom } from '../seeded-random.ts'
 
 /** Wildcard host ID that matches all hosts. */
 export const ANY_HOST = 0

@@ -9,7 +9,7 @@ import { type TestContext, test } from 'node:test'
 import { createHttpProbe, HEALTH_PROBE_TIMEOUT_MS, MAX_PROBE_RESPONSE_BYTES } from '../../../src/health/probe.ts'
 import { HealthCheckScheduler } from '../../../src/health/scheduler.ts'
 import type { Clock } from '../../../src/lib/clock.ts'
-import { createSeededRandom } from '../../fuzz/manifest-mutator.ts'
+import { createSeededRandom } from '../../framework/seeded-random.ts'
 
 type Responder = (socket: Socket) => void
 

@@ -15,7 +15,7 @@ import type { IpFamily } from '../../../src/net/ip.ts'
 import { parseCidr } from '../../../src/net/prefix.ts'
 import type { ForwardingEntry } from '../../../src/nftables-agent/agent-protocol.ts'
 import { run } from '../../framework/netns/run-command.ts'
-import { createSeededRandom } from '../../fuzz/manifest-mutator.ts'
+import { createSeededRandom } from '../../framework/seeded-random.ts'
 import {
   applyNftScript,
   buildForwardingList,

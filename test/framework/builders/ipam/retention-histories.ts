@@ -14,6 +14,7 @@ import {
   type RetentionRecord,
 } from '../../../../src/model/pool/reservation.ts'
 import type { Service } from '../../../../src/model/service/service.ts'
+import { createSeededRandomInt, type RandomInt } from '../../seeded-random.ts'
 import {
   buildPool,
   buildReservation,
@@ -85,13 +86,13 @@ class History {
    * reassigns retained addresses, but never reserved ones.
    */
   readonly #size: number
-  #rngState: number
+  readonly #randomInt: RandomInt
   #leader: Leader | null = null
   #nowMs = 0
   #version = 0
 
   constructor(seed: number, coverage: RetentionCoverage) {
-    this.#rngState = Math.imul(seed, 0x9e3779b1)
+    this.#randomInt = createSeededRandomInt(seed)
     this.#coverage = coverage
     this.#size = seed % 4 === 0 ? SMALL_POOL_SIZE : LARGE_POOL_SIZE
     this.#trace.push(`seed ${seed}`)
@@ -459,10 +460,5 @@ class History {
 
   #pick<T>(choices: readonly T[]): T {
     return choices[this.#randomInt(choices.length)] ?? assert.fail('the list of choices must not be empty')
-  }
-
-  #randomInt(bound: number): number {
-    this.#rngState = (Math.imul(this.#rngState, 1664525) + 1013904223) >>> 0
-    return (this.#rngState >>> 12) % bound
   }
 }

@@ -13,7 +13,7 @@ import {
 import { planBgp } from '../../../../src/plan/bgp.ts'
 import { runL2Election } from '../../../../src/plan/l2.ts'
 import { OnLinkNodeSet } from '../../../../src/plan/on-link-nodes.ts'
-import { createSeededRandom } from '../../../fuzz/manifest-mutator.ts'
+import { createSeededRandom } from '../../seeded-random.ts'
 import {
   buildBgpAdvertisement,
   buildClusterState,

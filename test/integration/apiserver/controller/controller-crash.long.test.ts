@@ -11,6 +11,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { type ApiServer, startApiServer } from '../../../framework/apiserver/api-server.ts'
 import { applyCrds, applyManifests } from '../../../framework/apiserver/apply-manifests.ts'
 import { buildNamespace, buildPool, buildService } from '../../../framework/apiserver/object-builders.ts'
+import { createSeededRandomInt } from '../../../framework/seeded-random.ts'
 import {
   assertValidAllocations,
   buildRbacManifests,
@@ -96,7 +97,7 @@ for (const { name, shouldHold, isDelivered } of CRASH_POINTS) {
 test(`allocations stay consistent across ${KILL_COUNT} controller kills at random moments`, async (context) => {
   const seed = Date.now() % 1_000_000
   context.diagnostic(`seed ${seed}`)
-  const randomInt = createSeededRandom(seed)
+  const randomInt = createSeededRandomInt(seed)
   const present = new Map<string, number>()
   let known = new Map<string, string>()
   const mutateService = async () => {
@@ -135,12 +136,3 @@ test(`allocations stay consistent across ${KILL_COUNT} controller kills at rando
   for (const [name, ip] of known) assert.equal(addresses.get(name), ip, `at the end: the address of ${name} changed`)
   assert.equal(await last.stop(), 0)
 })
-
-/** Returns a linear congruential generator, so that the same seed reproduces the same run. */
-function createSeededRandom(seed: number): (bound: number) => number {
-  let state = seed
-  return (bound) => {
-    state = (state * 1_103_515_245 + 12_345) % 2_147_483_648
-    return Math.floor((state / 2_147_483_648) * bound)
-  }
-}
