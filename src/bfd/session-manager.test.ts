@@ -276,6 +276,8 @@ test('BfdSessionManager reopens a session on a new socket once it is down after 
   const fixture = new Fixture(inVrf)
   fixture.bringUp()
   const [socket, session] = [...fixture.fastPath.sockets.keys(), ...fixture.fastPath.sessions.keys()]
+
+  // The session loses its interface.
   fixture.fastPath.cutOff.add(session ?? 0)
   fixture.sessions.configure([inVrf])
   assert.equal(fixture.fastPath.open.length, 1)
@@ -284,15 +286,19 @@ test('BfdSessionManager reopens a session on a new socket once it is down after 
     false,
     'a session that is Up must be left to detect the loss by timeout',
   )
+
   fixture.fastPath.listener?.onDetectionTimeout(session ?? 0)
   await fixture.clock.advance(5000)
   assert.equal(fixture.fastPath.getSession(session ?? 0).closed, true)
   assert.equal(fixture.fastPath.open.length, 1)
   assert.notDeepEqual([...fixture.fastPath.sockets.keys()], [socket])
   assert.equal(fixture.findLogLines('bfdReopened').length, 1)
+
+  // The new session comes up and is not reopened again.
   const [, again] = [...fixture.fastPath.sessions.keys()]
   fixture.receive({ state: 'Init' }, again)
   assert.equal(fixture.sessions.isUp('p'), true)
+
   await fixture.clock.advance(60_000)
   assert.equal(fixture.fastPath.sessions.size, 2)
 })
@@ -357,6 +363,7 @@ test('BfdSessionManager demultiplexes packets without Your Discriminator between
   const listStates = () =>
     [...fixture.sessions.listStatuses()].map(({ state, remoteDiscriminator }) => [state, remoteDiscriminator])
   const receiveInitialDown = (myId: number) => fixture.receive({ state: 'Down', yourId: 0, myId }, first)
+
   receiveInitialDown(77)
   receiveInitialDown(88)
   receiveInitialDown(77)
@@ -364,6 +371,8 @@ test('BfdSessionManager demultiplexes packets without Your Discriminator between
     ['Init', 77],
     ['Init', 88],
   ])
+
+  // Once both sessions are Up, such packets are dropped.
   fixture.receive({ state: 'Init', myId: 77 }, first)
   fixture.receive({ state: 'Init', myId: 88 }, second)
   for (const myId of [88, 99]) receiveInitialDown(myId)
@@ -392,6 +401,7 @@ test('BfdSessionManager ignores events from the native BFD thread for removed an
   bringUp()
   const [id = 0] = [...fastPath.sessions.keys()]
   sessions.configure([])
+
   receive({ state: 'Down' })
   fastPath.listener?.onDetectionTimeout(id)
   fastPath.listener?.onEchoTimeout?.(id)
@@ -400,6 +410,8 @@ test('BfdSessionManager ignores events from the native BFD thread for removed an
     [reports, sessions.getDropCounts()['unknownSession'], sessions.getDropCounts()['ttl']],
     [['up p'], 0, 7],
   )
+
+  // A packet arrives for an unknown session.
   const from = { address: '192.0.2.3', port: 50_000 }
   fastPath.listener?.onPacket({
     socket: 1,

@@ -245,6 +245,7 @@ test('negotiateOpen enables only the capabilities that both sides advertise', ()
     { type: 'routeRefresh' },
     { type: 'extendedNextHop', family: 'ipv4' },
   ]
+
   const all = mustNegotiate({ extendedNextHop: true }, { capabilities: [ipv4, as4(64_501), ...extended] })
   assert.deepEqual(all.codecOptions, {
     fourOctetAs: true,
@@ -254,8 +255,10 @@ test('negotiateOpen enables only the capabilities that both sides advertise', ()
     internal: false,
   })
   assert.equal(all.routeRefresh, true)
+
   const unwanted = mustNegotiate({}, { capabilities: [ipv4, as4(64_501), ...extended] })
   assert.equal(unwanted.codecOptions.extendedNextHop.size, 0)
+
   const none = mustNegotiate({ extendedNextHop: true }, { capabilities: [] })
   assert.deepEqual(none.codecOptions, {
     fourOctetAs: false,
@@ -323,7 +326,9 @@ test('buildLocalOpen advertises all optional capabilities when they are configur
     gracefulRestart,
     hostname: 'node1',
   }
+
   const { asn, capabilities } = buildLocalOpen(all, { restarting: true, fallback: INITIAL_CAPABILITY_FALLBACK })
+
   assert.equal(asn, 23_456)
   assert.deepEqual(capabilities.slice(3), [
     { type: 'extendedNextHop', family: 'ipv4' },

@@ -224,6 +224,7 @@ test('the BGP RIB produces the same routing tables regardless of the order of pe
     ],
     [...routesForPeers(['r'], b, a, a, six), ...routesForPeers(['q', 'p'], a), ...routesForPeers(['p', 'q'], six, b)],
   ]
+
   const tables = orders.map((routes) => {
     const rib = new Rib()
     return ['p', 'q', 'r'].map((name) => {
@@ -234,6 +235,7 @@ test('the BGP RIB produces the same routing tables regardless of the order of pe
       return new Map([...peer.table].toSorted(([one], [other]) => (one < other ? -1 : 1)))
     })
   })
+
   assert.deepEqual([...(tables[0]?.[2]?.keys() ?? [])].toSorted(), [A, B, IPV6_PREFIX].toSorted())
   assert.deepEqual(tables[1], tables[0])
   assert.deepEqual(tables[2], tables[0])

@@ -36,17 +36,21 @@ for (const [speed, skewMs] of Object.entries({ slow: -HOUR_MS, fast: HOUR_MS }))
         metadata: { namespace: NAMESPACE, name: 'new', labels: { app: 'metallb', component: 'controller' } },
         status: { conditions: [{ type: 'Ready', status: 'True' }] },
       })
+
       const renewTime = formatSkewed(renewedAgoMs)
       const managedFields = buildManagedFields({ labels: NOW_MS, renewTime: NOW_MS - renewedAgoMs })
       cluster.api.put(LEASES, {
         metadata: { namespace: NAMESPACE, name: CONTROLLER_LEASE, managedFields },
         spec: { holderIdentity, leaseDurationSeconds: 15, renewTime, acquireTime: renewTime },
       })
+
       publishReport(context, { leader: 'old_0', at: formatSkewed(reportAgeMs) })
       const metadata = { managedFields: buildManagedFields({ [CONTROLLER_REPORT_KEY]: NOW_MS - reportAgeMs }) }
       cluster.api.patch(CONFIG_MAPS, { namespace: NAMESPACE, name: CONTROLLER_REPORT_CONFIG_MAP }, { metadata })
+
       const failures = new ReadFailures()
       const { missingLeader } = await readControllerState(cluster, { clock, failures })
+
       assert.match(missingLeader ?? failures.reasons.ControllerReport ?? '', expected)
     })
   }

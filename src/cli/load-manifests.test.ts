@@ -180,10 +180,12 @@ test('loaded manifests resolve a problem to the file, line and column of its fie
         message: '',
         transient: false,
       } as const
+
       const { file: found, line, column } = read.locate(unlocated)
       assert.deepEqual([found, line, column], [file, 6, 3])
       assert.equal(read.getLine(file, 6), '  ports: []')
       assert.equal(read.getLine(file, 9), undefined)
+
       const unknownObjectProblem = { ...unlocated, object: { ...object, name: 'other' } }
       assert.equal(read.locate(unknownObjectProblem), unknownObjectProblem)
     },

@@ -107,11 +107,9 @@ const withPeers = (...names: string[]) => ({ status: { peers: names } })
 
 test('AnnouncementIndex reports a BGP announcement while any listed BGPPeer has a session with an announcing node', () => {
   const { announcers, takeChanges } = createFixture()
-  const [l2, bgp, sessions] = [
-    announcers.createStatusStore('layer2'),
-    announcers.createStatusStore('bgp'),
-    announcers.sessions,
-  ]
+  const l2 = announcers.createStatusStore('layer2')
+  const bgp = announcers.createStatusStore('bgp')
+  const { sessions } = announcers
   relist(sessions, buildSession('node-1', 'tor', 'Established'))
   relist(
     bgp,
@@ -120,6 +118,7 @@ test('AnnouncementIndex reports a BGP announcement while any listed BGPPeer has 
   )
   relist(l2, buildStatus('three', 'both'))
   takeChanges()
+
   for (const { sessions: all, changes } of [
     { sessions: [buildSession('node-1', 'tor')], changes: [] }, // The other sessions have no BGPSessionState, as with MetalLB's speakers.
     { sessions: [buildSession('node-1', 'tor'), buildSession('node-1', 'spine')], changes: [] },
@@ -161,10 +160,12 @@ test('AnnouncementIndex lists down sessions of reachable nodes and flags Service
     buildSession('node-2', 'tor'),
     buildSession('node-1', 'other'),
   )
+
   const inactive = ['web', 'both', 'gone'].filter(
     (name) => announcers.getDownSessions(`default/${name}`).hasOnlyInactiveStatuses,
   )
   assert.deepEqual([inactive, announcers.getDownSessions('default/gone').all.length], [['web'], 3])
+
   announcers.setLostNodes(new Set(['node-1']))
   assert.equal(announcers.getDownSessions('default/web').all.length, 1)
 })

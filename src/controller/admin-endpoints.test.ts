@@ -56,7 +56,9 @@ test('admin endpoint "state" returns the pools, Service allocations and failures
     buildService('first'),
     buildService('second'),
   )
+
   const { problems, services, ...state } = read('state')
+
   assert.deepEqual(problems, [])
   assert.deepEqual(services, [
     {
@@ -76,6 +78,7 @@ test('admin endpoint "state" returns the pools, Service allocations and failures
       message: 'There are no available IPs. Pool a is full, with 1 of 1 in use. Add addresses to a pool.',
     },
   ])
+
   const { version, ...rest } = state
   assert.match(String(version), /^\d+\.\d+/)
   assert.deepEqual(rest, {
@@ -124,12 +127,15 @@ test("the controller's Kubernetes client metrics report updates, errors and a st
   const { api, controller, metrics } = await createFixture(buildPoolObject('a', ['192.0.2.10/32']))
   const read = async () =>
     Object.fromEntries(((await metrics.render()).match(/^m.*/gm) ?? []).map((line) => line.split(' ')))
+
   assert.deepEqual(await read(), {
     [name('config_loaded_bool')]: '1',
     [name('config_stale_bool')]: '0',
     [name('update_errors_total')]: '0',
     [name('updates_total')]: '1',
   })
+
+  // An overlapping pool makes the configuration stale.
   api.apply(buildPoolObject('b', ['192.0.2.10/32']))
   await controller.idle()
   const stale = await read()
@@ -137,6 +143,7 @@ test("the controller's Kubernetes client metrics report updates, errors and a st
   assert.equal(stale[name('config_stale_bool')], '1')
   assert.ok(Number(stale[name('update_errors_total')]) > 0)
   assert.ok(Number(stale[name('updates_total')]) > 1)
+
   api.apply(buildPoolObject('b', ['192.0.2.11/32']))
   await controller.idle()
   assert.equal((await read())[name('config_stale_bool')], '0')

@@ -113,9 +113,11 @@ for (const code of ALLOCATION_ERROR_CODES) {
     const log = createLog('info', (line) => lines.push(line))
     const common = { log, clock: systemClock, namespace: 'metallb-system', classes: [], fillDefaults: false }
     const controller = new Controller({ source: client, sink: client, controlPlaneAddress: VIP, ...common })
+
     await controller.start()
     if (code === 'poolConfigStale') api.apply(overlapping)
     await controller.idle()
+
     const web = api.objects.get('Service/default/web')
     const condition = web && parseServiceStatus(web).condition
     assert.deepEqual([condition?.reason, condition?.status], [code, 'False'])

@@ -104,10 +104,12 @@ test('Controller without a valid config reports the error once to pending Servic
     buildService('inner', {}, { type: 'ClusterIP' }),
     buildService('other', {}, { loadBalancerClass: 'x.example/y' }),
   ]
+
   const { api, controller } = await createFixture(buildPool('a', 'nonsense'), buildService('web'), held, ...others)
   const { status, reason, message } = getAssignedCondition(api, 'web') ?? {}
   assert.deepEqual([status, reason], ['False', 'notConfigured'])
   assert.match(message ?? '', /IPAddressPool a spec\.addresses\[0\]: /)
+
   api.apply(buildService('late'))
   await controller.idle()
   assert.equal(getAssignedCondition(api, 'late')?.reason, 'notConfigured')
@@ -118,6 +120,7 @@ test('Controller without a valid config reports the error once to pending Servic
     ['web', 'late'].map((name) => `${name} AllocationFailed Failed to allocate IP for default/${name}: ${message}`),
   )
   assert.deepEqual(api.objects.get('Service/default/held'), held)
+
   api.apply(buildPool('a', '192.0.2.0/24'))
   await controller.idle()
   for (const name of ['web', 'late', 'held']) assert.notEqual(getAssignedCondition(api, name)?.status, 'False', name)
@@ -291,6 +294,7 @@ test('Controller keeps addresses while a pool is split and both pools overlap, w
   )
   const getPool = (name: string) =>
     api.objects.get(`Service/default/${name}`)?.metadata.annotations[ALLOCATED_FROM_POOL_ANNOTATION]
+
   api.apply(withReplacesAnnotation(buildPool('gateway', '192.0.2.10-192.0.2.11'), 'lan'))
   await controller.idle()
   assert.deepEqual([getIps('gw'), getPool('gw')], [['192.0.2.10'], 'gateway'])
@@ -303,14 +307,19 @@ test('Controller keeps addresses while a pool is split and both pools overlap, w
     /: default\/gw\.$/,
     'deleting the old pool now produces a warning',
   )
+
+  // Each pool name also gives access to the addresses of the other.
   api.apply(buildServiceWithPool('asks', 'lan', { 'metallb.io/loadBalancerIPs': '192.0.2.11' }))
   await controller.idle()
   api.apply(buildServiceWithPool('more', 'gateway'))
   await controller.idle()
   assert.deepEqual([getIps('asks'), getIps('more')], [['192.0.2.11'], ['192.0.2.12']])
+
+  // A new controller keeps the addresses.
   await controller.stop()
   const next = await startController(api)
   assert.deepEqual(['gw', 'asks', 'more'].map(getIps), [['192.0.2.10'], ['192.0.2.11'], ['192.0.2.12']])
+
   api.apply(buildPool('lan', '192.0.2.12-192.0.2.14'))
   await next.idle()
   assert.deepEqual(getIps('asks'), [], 'without an overlap, the annotation refers to exactly one pool again')
@@ -441,6 +450,7 @@ test('Controller never assigns an address twice or leaves one unused when writes
       if (next(4) === 0) await new Promise(setImmediate)
     }
     await controller.idle()
+
     const held = [...api.objects.values()]
       .filter(({ kind }) => kind === 'Service')
       .map((object) => parseServiceStatus(object))
@@ -575,11 +585,13 @@ for (const [first, second] of ['ab', 'ba']) {
       () => api.delete('IPAddressPool', 'metallb-system', first ?? ''),
       () => api.delete('IPAddressPool', 'metallb-system', second ?? ''),
     ]
+
     for (const step of steps) {
       step()
       await controller.idle()
       assert.deepEqual(getIps('web'), ['192.0.2.11'])
     }
+
     assert.deepEqual(controller.view.configuration.problems, [])
     await controller.stop()
   })
@@ -599,8 +611,11 @@ test('Controller writes the release of an address before its assignment in anoth
   const flood = Array.from({ length: 100 }, (_, at) => buildService(`flood-${at}`))
   const wanted = { 'metallb.io/loadBalancerIPs': '192.0.2.200' }
   const { api, controller } = await createFixture(buildPool('a', '192.0.2.0/24'), buildService('old', wanted))
+
   const gate = Promise.withResolvers<void>()
   api.writeBarrier = gate.promise
+
+  // While all writes hang, a backlog builds up, "old" releases the address, and "new" requests it.
   const old = api.objects.get('Service/default/old') ?? assert.fail()
   const steps = [
     flood,
@@ -611,9 +626,11 @@ test('Controller writes the release of an address before its assignment in anoth
     api.apply(...objects)
     for (let tick = 0; tick < 50; tick++) await new Promise(setImmediate)
   }
+
   gate.resolve()
   await controller.idle()
   await controller.stop()
+
   const order = api.statusWrites.map(({ object }) => object.name)
   assert.ok(order.lastIndexOf('old') < order.indexOf('new'), order.join())
   assert.ok(order.indexOf('new') < order.indexOf('flood-99'), order.join())

@@ -112,15 +112,19 @@ test('the allocation failure metric increments when a Service gets no address, a
   reconcile(buildService('default/first', named))
   const second = buildService('default/second', named)
   const expectedSeries = (count: number) => [`${FAILURES}{pool="a",reason="poolExhausted"} ${count}`]
+
   reconcile(second)
   assert.deepEqual(await readSeries(FAILURES), expectedSeries(1))
+
   now.ms += 59_999
   reconcile(second)
   assert.deepEqual(await readSeries(FAILURES), expectedSeries(1), 'a repeated failure is not counted as a new one')
+
   now.ms += 1
   assert.deepEqual(await readSeries(FAILURES), expectedSeries(2))
   now.ms += 600_000
   assert.deepEqual(await readSeries(FAILURES), expectedSeries(12))
+
   allocations.onServiceRemoved('default/second')
   now.ms += 600_000
   assert.deepEqual(
@@ -134,6 +138,7 @@ test('the allocation failure metric stops counting once the Service gets an addr
   const { now, reconcile, readSeries, allocations, ledger: table } = createFixture(buildPool('a', '192.0.2.0/32'))
   reconcile(buildService('default/first'))
   const second = buildService('default/second')
+
   reconcile(second)
   const [exhausted] = await readSeries(FAILURES)
   assert.match(
@@ -141,6 +146,8 @@ test('the allocation failure metric stops counting once the Service gets an addr
     /pool="",reason="poolExhausted"\} 1$/,
     'the pool label is empty if no pool is requested',
   )
+
+  // The reason changes.
   now.ms += 60_000
   reconcile(buildService('default/second', withMetallbAnnotations({ 'address-pool': 'nowhere' })))
   now.ms += 60_000
@@ -148,6 +155,8 @@ test('the allocation failure metric stops counting once the Service gets an addr
     `${FAILURES}{pool="",reason="unknownPool"} 2`,
     `${FAILURES}{pool="",reason="poolExhausted"} 2`,
   ])
+
+  // The Service gets an address.
   table.release('default/first')
   reconcile(second)
   now.ms += 600_000
@@ -155,6 +164,8 @@ test('the allocation failure metric stops counting once the Service gets an addr
     (await readSeries(FAILURES)).map((line) => line.slice(-1)),
     ['2', '2'],
   )
+
+  // Another Service fails, and leadership ends.
   reconcile(buildService('default/third'))
   allocations.onTermEnd()
   now.ms += 600_000

@@ -195,6 +195,7 @@ test('a speaker on a manifest directory reads the retained and reserved addresse
   for (const object of [RETAINING_POOL, buildService('web'), reservation('door', { pool: 'p' })]) {
     writeFileSync(join(dir, `${object.metadata.name}.json`), JSON.stringify(object))
   }
+
   const source = createDirectoryStore(dir, { namespace, log, role: 'speaker' })
   const seen = new Map<string, unknown>()
   await source.start({
@@ -205,12 +206,15 @@ test('a speaker on a manifest directory reads the retained and reserved addresse
     },
     onProblems: () => {},
   })
+
   await run(createDirectoryStore(dir, { namespace, log, role: 'controller' }))
   await source.refresh()
   const before = [seen.get('door'), seen.get('service.shop.web')]
+
   rmSync(join(dir, '.status/addressreservations/metallb-system.service.shop.web.json'))
   await source.refresh()
   await source.stop()
+
   assert.deepEqual([...before, seen.get('service.shop.web')], [['192.0.2.1'], ['192.0.2.2'], 'deleted'])
 })
 

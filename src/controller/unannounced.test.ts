@@ -177,6 +177,7 @@ test("Controller copies a speaker's reason for not announcing to the Service, an
   const node = { apiVersion: 'v1', kind: 'Node', metadata: { ...metadata, name: 'a', namespace: '' } }
   api.apply(buildPoolObject('a', ['192.0.2.0/24']), web, node)
   const { controller, readSeries } = await startLeader(api, createInstantClock(), null)
+
   api.apply(
     buildState('a', {
       l2Probe: { failures: [{ code: 'addressUnresponsive', message: 'nobody answers', addresses: ['192.0.2.0'] }] },
@@ -189,6 +190,7 @@ test("Controller copies a speaker's reason for not announcing to the Service, an
     null,
     'a failed probe must not set the condition, because any host on the link can suppress a reply',
   )
+
   api.apply(
     buildState('a', buildReport('noPeer', 'no peer for <service> at <address>')),
     buildState('nowhere', buildReport('notOwner', 'made up')),

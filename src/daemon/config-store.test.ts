@@ -269,8 +269,11 @@ test('ConfigStore applies the exclusion of a Node while the labels of another No
       buildNodeObject('n2', { b: 'y' }),
     ),
   )
+
+  // Both peers now select n2.
   applyAndReload(configuration, buildNodeObject('n2', { a: 'y', b: 'y' }))
   assert.equal(listErrors(configuration).length, 1)
+
   assert.ok(
     applyAndReload(
       configuration,

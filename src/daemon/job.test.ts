@@ -87,6 +87,7 @@ for (const { name, options, results = [], steps, runsAtMs } of CASES) {
       log: createLog('none'),
       ...options,
     })
+
     for (const step of steps) {
       if (step === 'abort') stop.abort()
       else if (typeof step === 'number') job.triggerAfter(step)
@@ -94,6 +95,7 @@ for (const { name, options, results = [], steps, runsAtMs } of CASES) {
       await clock.advance(100)
     }
     await clock.advance(5000)
+
     assert.deepEqual(actual, runsAtMs)
   })
 }

@@ -138,8 +138,10 @@ for (const type of ['status', 'event'] as const) {
       writeStatus: (status) => send(status.object).then(() => ({ type: 'written' })),
     }
     const writer: StatusWriteQueue = new StatusWriteQueue(sink, createLog('none'), immediateClock)
+
     for (let index = 0; index < 200; index++) add(buildServiceRef('tenant', index))
     await writer.waitForFlush()
+
     const waited = order.indexOf('bank') - 50
     assert.ok(waited >= 0 && waited <= 20, `${waited} other writes were sent first`)
   })

@@ -23,21 +23,25 @@ test('for an indirect gossip ping, IndirectPingTable sends the requested nack be
   table.add(7, buildRequest(1), 0)
   table.add(8, buildRequest(2, false), 100)
   table.add(9, buildRequest(3), 200)
+
   assert.equal(table.nextMs(), 400)
   assert.deepEqual(
     table.expire(399).map(({ sequence }) => sequence),
     [],
   )
+
   assert.deepEqual(
     table.expire(400).map(({ sequence }) => sequence),
     [1],
   )
   assert.equal(table.ack(7)?.sequence, 1)
   assert.equal(table.nextMs(), 600, "the second request expires when the third one's nack is due")
+
   assert.deepEqual(
     table.expire(600).map(({ sequence }) => sequence),
     [3],
   )
+
   assert.deepEqual([table.ack(8), table.nextMs()], [undefined, 700])
   assert.deepEqual([table.expire(700), table.nextMs()], [[], undefined])
 })

@@ -12,6 +12,7 @@ test('GossipTimers reports a process pause once for several late timers, measure
     return { cancel() {} }
   }
   const timers = new GossipTimers({ monotonicMs: () => nowMs, wallMs: () => 0, after }, 250, (ms) => (pausedMs = ms))
+
   const rows = [
     { timer: 'probe', name: 'on time', dueMs: 200, firesMs: 200, expected: 0 },
     { timer: 'gossip', name: 'slightly late', dueMs: 400, firesMs: 650, expected: 0 },
@@ -21,9 +22,11 @@ test('GossipTimers reports a process pause once for several late timers, measure
     { timer: 'handoff', name: 'a long pause', dueMs: 1_500, firesMs: 61_500, expected: 60_200 },
     { timer: 'probe', name: 'due long before the pause ended', dueMs: 1_400, firesMs: 61_501, expected: 0 },
   ] as const
+
   for (const { timer, dueMs } of rows) timers.arm(timer, dueMs, () => {})
   for (const [at, { name, firesMs, expected }] of rows.entries()) {
-    ;[nowMs, pausedMs] = [firesMs, 0]
+    nowMs = firesMs
+    pausedMs = 0
     fires[at]?.()
     assert.equal(pausedMs, expected, name)
   }

@@ -580,6 +580,7 @@ const legacy = { 'metallb.universe.tf/loadBalancerIPs': '192.0.2.2', 'metallb.un
 test('convergeService warns once per deprecated annotation, and only when it changes the Service', () => {
   const table = new AllocationTable([a])
   const first = buildService('web', { annotations: legacy })
+
   const given = convergeService(table, first)
   assert.deepEqual(given.events.slice(1), [
     {
@@ -593,10 +594,13 @@ test('convergeService warns once per deprecated annotation, and only when it cha
       message: 'annotation metallb.universe.tf/loadBalancerIPs is deprecated; change its prefix to metallb.io',
     },
   ])
+
   const second = applyAllocationToService(first, given)
   assert.deepEqual(convergeService(table, second).events, [])
+
   const refused = convergeService(table, buildService('other', { annotations: legacy }))
   assert.deepEqual(summarizeResult(refused).events, ['AllocationFailed'])
+
   const gone = convergeService(table, { ...second, type: 'ClusterIP' })
   assert.deepEqual(summarizeResult(gone).events, ['deprecatedAnnotation', 'deprecatedAnnotation'])
 })

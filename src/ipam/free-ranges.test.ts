@@ -247,10 +247,12 @@ test('property: FreeAddressRanges finds the same first free address as a linear 
   const avoided = buildPool('a', '192.0.2.250-192.0.3.5 192.0.1.250-192.0.2.1', { avoidBuggyIps: true })
   const scan = [...listAscending('192.0.2.250', 12), ...listAscending('192.0.1.250', 8)]
   const usable = scan.filter((bits) => !isBuggyIp({ family: 'ipv4', bits }))
+
   fc.assert(
     fc.property(fc.array(fc.nat(usable.length), { maxLength: 120 }), (picks) => {
       const free = new FreeAddressRanges(avoided, 'ipv4')
       const used = new Set<bigint>()
+
       for (const pick of picks) {
         const bits = usable[pick] ?? usable.find((candidate) => !used.has(candidate))
         if (bits === undefined) continue
@@ -259,6 +261,7 @@ test('property: FreeAddressRanges finds the same first free address as a linear 
           free.markUsed(free.toPosition(bits))
           used.add(bits)
         }
+
         const position = free.findFirstFree()
         const expected = usable.find((candidate) => !used.has(candidate))
         assert.equal(position === null ? undefined : free.toAddress(position), expected)

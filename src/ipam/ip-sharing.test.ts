@@ -53,19 +53,24 @@ test('property: ServicesSharingAddress finds a conflict exactly if a comparison 
     ...[[], ['a'], ['a', 'b'], ['*']].map((otherNamespaces) => ({ otherNamespaces })),
   )
   const steps = fc.array(fc.tuple(fc.nat(5), fc.constantFrom('a', 'b', 'c'), rules), { maxLength: 40, size: 'max' })
+
   const property = fc.property(steps, (changes) => {
     const usage = new ServicesSharingAddress()
     const users = new Map<string, SharingParams>()
+
     for (const [port, namespace, rule] of changes) {
-      const [name, sharing] = [String(port), { ...buildSharingParams('k', port), namespace, ...rule }]
+      const name = String(port)
+      const sharing = { ...buildSharingParams('k', port), namespace, ...rule }
       users.delete(name)
       const fits = users.values().every((other) => findSharingMismatch(sharing, other) === null)
       assert.equal(usage.findConflict(name, sharing) === null, fits)
+
       usage.remove(name)
       if (!fits) continue
       usage.add(name, sharing)
       users.set(name, sharing)
     }
   })
+
   fc.assert(property, { numRuns: 300 })
 })

@@ -83,6 +83,7 @@ for (const { name, recordedPorts, keepsAddress } of AFTER_FAILOVER) {
     const allocator = new Allocator(
       new Map<string, AllocatorServiceEntry>([[holder.key, { service: holder, readable: true, lastEvents: null }]]),
     )
+
     const record = {
       addresses: [ADDRESS],
       state: 'InUse',
@@ -96,8 +97,10 @@ for (const { name, recordedPorts, keepsAddress } of AFTER_FAILOVER) {
       { ...record, state: 'Retained', service: OWNER.key, ports: ['TCP/443'] },
       ...holderRecords,
     ])
+
     allocator.configure({ pools: POOLS, pendingPools: [] }, '')
     Array.from(allocator.reconcile())
+
     assert.equal(allocator.table.isAllocated(ADDRESS), keepsAddress)
   })
 }

@@ -166,6 +166,7 @@ test('buildStatusWrite preserves other conditions and updates lastTransitionTime
   const object = buildService({
     conditions: [other, { type: ADDRESS_ASSIGNED_CONDITION, ...FULL, lastTransitionTime: 'then' }],
   })
+
   const still = buildStatusWrite(object, { ...NONE, condition: { ...FULL, message: 'still full' } }, 'now')
   assert.deepEqual(still.status['conditions'], [
     other,
@@ -177,6 +178,7 @@ test('buildStatusWrite preserves other conditions and updates lastTransitionTime
       lastTransitionTime: 'then',
     },
   ])
+
   const recovered = buildStatusWrite(object, WITH_ADDRESS, 'now')
   assert.deepEqual(recovered.status['conditions'], [
     other,

@@ -188,6 +188,7 @@ test('admission and conversion responses have the format that the API server exp
     kind: 'AdmissionReview',
     response: { uid: 'u', allowed: true },
   })
+
   assert.deepEqual(buildAdmissionResponse('u', { denial, warnings: ['hm'] }), {
     apiVersion: 'admission.k8s.io/v1',
     kind: 'AdmissionReview',
@@ -198,6 +199,7 @@ test('admission and conversion responses have the format that the API server exp
       warnings: ['hm'],
     },
   })
+
   const request = { uid: 'u', apiVersion: 'apiextensions.k8s.io/v1beta1', desiredApiVersion: 'v', objects: [] }
   const failed = { uid: 'u', convertedObjects: [], result: { status: 'Failure', message: 'no' } }
   assert.deepEqual(buildConversionResponse(request, { ok: false, message: 'no' }), {

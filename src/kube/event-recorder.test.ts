@@ -26,7 +26,9 @@ const getField = (value: unknown, key: string): unknown => Reflect.get(Object(va
 
 test('EventRecorder creates a core/v1 Event with the fields that kubectl describe shows', async () => {
   const { api, recorder } = createFixture()
+
   await recorder.write(event)
+
   const [request] = api.requests
   assert.equal(request?.path, '/api/v1/namespaces/default/events')
   const { metadata, ...rest } = Object(request.body)

@@ -32,11 +32,13 @@ test('an informer replaces each silent watch within 75 s, without a relist, a wa
     close: () => {},
     informers: { add: (informer) => informers.push(informer), delete: () => {}, onChange: () => {} },
   }
+
   const warnings: string[] = []
   const log = createLog('warn', (line) => warnings.push(line))
   const versions = new ResourceVersionTracker()
   const source = createInformerSet({ api, resources: [{ resource: SERVICES }], versions, log, clock, random: () => 0 })
   await source.start({ onEvents: () => {}, onProblems: () => {} })
+
   for (const watches of [2, 3, 4]) {
     await clock.advance(75_000)
     assert.deepEqual([counts, warnings, informers[0]?.health.failure], [{ lists: 1, watches }, [], null])

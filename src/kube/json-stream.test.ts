@@ -182,12 +182,14 @@ test('JsonListScanner rejects a list with one mutated byte exactly when JSON.par
     z: { items: [] },
   })
   const tokenArbitrary = fc.constantFrom('{', '}', '[', ']', ',', ':', '"', ' ', '1', '\\')
+
   fc.assert(
     fc.property(fc.nat(text.length - 1), tokenArbitrary, fc.boolean(), cuts, (at, piece, replaces, offsets) => {
       const changed = text.slice(0, at) + piece + text.slice(at + Number(replaces))
       const expected = tryJsonParse(changed)
       // Valid JSON that is not a list is rejected for other reasons, which the invalid-list cases cover.
       if (expected && (typeof expected.resourceVersion !== 'string' || !Array.isArray(expected.items))) return
+
       const cutOffsets = offsets.map((offset) => offset % (changed.length + 1))
       const found = tryScanList(Buffer.from(changed), cutOffsets)
       if (expected === null) assert.equal(found, null, changed)

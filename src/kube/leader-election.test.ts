@@ -40,6 +40,7 @@ for (const { name, spec, transitions } of EDITED_SPEC_CASES) {
       },
       close: () => {},
     }
+
     const lease = new LeaderElection({
       api,
       namespace: 'metallb-system',
@@ -49,8 +50,10 @@ for (const { name, spec, transitions } of EDITED_SPEC_CASES) {
       bootMs: () => systemClock.monotonicMs(),
       random: () => 0,
     })
+
     await lease.start(CANDIDATE, { onStartedLeading: leading.resolve, onStoppedLeading: () => {}, onError: () => {} })
     await leading.promise
+
     assert.ok(lease.mayWrite())
     const written = sent.find(({ method }) => method === 'PUT')
     const { leaseTransitions, holderIdentity } = Object(Object(written?.body).spec)
@@ -73,6 +76,7 @@ test('LeaderElection sends at most one request per second to an unavailable API 
       bootMs: () => clock.monotonicMs(),
       random: () => random,
     })
+
     const noopCallbacks = { onStoppedLeading: () => {}, onError: () => {} }
     runInBackground(
       'seeking',
@@ -82,6 +86,7 @@ test('LeaderElection sends at most one request per second to an unavailable API 
       }),
     )
     await clock.advance(300_000)
+
     const requestCount = api.requests.length
     assert.ok(requestCount <= 301 && requestCount >= 140, `${requestCount} requests in 300 s with jitter ${random}`)
     await lease.stop()

@@ -124,6 +124,7 @@ test('replaying the events that ObjectVersionStore emits always reproduces the m
       const mirror = new Map<string, string>()
       const versions = new Map<string, number>()
       let version = 0
+
       for (const round of rounds) {
         const objects = Object.entries(round).map(([name, changed]) => {
           const now = changed || !versions.has(name) ? ++version : (versions.get(name) ?? 0)
@@ -131,11 +132,13 @@ test('replaying the events that ObjectVersionStore emits always reproduces the m
           return buildService(name, now)
         })
         for (const name of versions.keys()) if (!(name in round)) versions.delete(name)
+
         for (const event of fixture.store.replace(objects)) {
           if (event?.type === 'applied') {
             mirror.set(event.object.metadata.name, event.object.metadata.resourceVersion ?? '')
           } else if (event) mirror.delete(event.object.metadata.name)
         }
+
         assert.deepEqual(mirror, new Map([...versions].map(([name, at]) => [name, `${at}`])))
         assert.equal(fixture.versions.size, versions.size)
       }

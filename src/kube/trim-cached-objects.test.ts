@@ -299,6 +299,7 @@ test('ObjectTrimmer returns well-formed metadata for any Kubernetes object that 
     metadata,
   })
   const trimmers = KIND_CASES.map(({ resource }) => new ObjectTrimmer(resource))
+
   fc.assert(
     fc.property(object, fc.constantFrom(...trimmers), (input, trimmer) => {
       const trimmed = trimmer.trim({ ...input.fields, metadata: { ...input.metadata, name: 'x' } })

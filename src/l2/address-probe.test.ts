@@ -88,6 +88,7 @@ test('AddressProbe returns ARP replies and neighbor advertisements and ignores o
   const { probe, incoming } = createFixture([LINK])
   probe.sendProbe('10.0.0.9')
   probe.sendProbe('2001:db8::9')
+
   const request = {
     ...buildUnsolicitedAdvertisement('2001:db8::9', REMOTE_MAC, 'fe80::2'),
     type: 'solicitation',
@@ -99,6 +100,7 @@ test('AddressProbe returns ARP replies and neighbor advertisements and ignores o
     new Uint8Array(90),
     encodeNdp(buildUnsolicitedAdvertisement('2001:db8::9', REMOTE_MAC, 'fe80::2')),
   )
+
   assert.deepEqual(
     [...probe.readReplies()],
     [

@@ -26,15 +26,18 @@ test('CoalescingTaskRunner yields to the event loop during long work', async (co
       yield
     }
   })
+
   const countIteration = () => {
     iterations++
     if (!done) setImmediate(countIteration)
   }
   let done = false
   setImmediate(countIteration)
+
   loop.trigger()
   await loop.idle()
   done = true
+
   assert.ok(steps > iterations, `${steps} steps in ${iterations} event loop iterations`)
   assert.ok(iterations >= 5, `${iterations} event loop iterations`)
 })

@@ -20,6 +20,7 @@ test('property: SortedMap behaves like a sorted array after any insertions and r
     fc.property(fc.array(stepArbitrary, { maxLength: 200 }), fc.bigInt({ min: -1n, max: 41n }), (steps, probe) => {
       let tree: SortedMap<number> = null
       const naive = new Map<bigint, number>()
+
       for (const [operation, key, value] of steps) {
         if (operation === 'insert') {
           tree = insertSortedMapEntry(tree, key, value)
@@ -30,6 +31,7 @@ test('property: SortedMap behaves like a sorted array after any insertions and r
         }
         assertBalanced(tree)
       }
+
       const keys = [...naive.keys()].toSorted((a, b) => (a < b ? -1 : 1))
       assert.equal(countSortedMapEntries(tree), keys.length)
       assert.equal(findMinEntry(tree)?.key, keys[0])
@@ -39,6 +41,7 @@ test('property: SortedMap behaves like a sorted array after any insertions and r
       )
       assert.equal(getSortedMapEntryAt(tree, keys.length), null)
       assert.equal(getSortedMapEntryAt(tree, -1), null)
+
       const below = keys.findLast((key) => key <= probe)
       assert.equal(findFloorEntry(tree, probe)?.key, below)
       assert.equal(findFloorEntry(tree, probe)?.value, below === undefined ? undefined : naive.get(below))

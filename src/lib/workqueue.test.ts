@@ -86,6 +86,7 @@ test('WorkQueue keeps a single retry timer for a key that is re-added during its
     },
     random: () => 0.5,
   })
+
   for (let count = 0; count < 3; count++) {
     queue.add('a')
     await new Promise(setImmediate)

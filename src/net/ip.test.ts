@@ -204,11 +204,13 @@ test('parseCidr and convertCidrToRange agree with ipaddr.js for random prefixes'
     tuple(ipv4Arbitrary, nat(32), constant(ipaddr.IPv4)),
     tuple(ipv6Arbitrary, nat(128), constant(ipaddr.IPv6)),
   )
+
   check(
     property(prefixArbitrary, ([ip, prefixBits, oracle]) => {
       const text = `${formatIp(ip)}/${prefixBits}`
       const cidr = parseCidr(text)
       assert.ok(cidr)
+
       const { family, first, last } = convertCidrToRange(cidr)
       assert.deepEqual(maskIp(ip, prefixBits), { family, bits: first })
       assert.deepEqual(

@@ -102,6 +102,7 @@ for (const { name, before, step, changes, allEntries } of CASES) {
 
 test('the connection forwarding table adds one bucket for an address, regardless of its number of ports', () => {
   const entries = new EntryTable()
+
   entries.set('a', {
     forwards: [80, 443].map((port) => ({ ip: ADDRESS, port, targets: [ip('10.0.0.2')] })),
     rejects: [ADDRESS],
@@ -113,6 +114,7 @@ test('the connection forwarding table adds one bucket for an address, regardless
       .map((record) => formatRecord(record)),
     ['put 0 2'],
   )
+
   entries.set('a', REJECT)
   assert.deepEqual(
     entries
@@ -240,9 +242,12 @@ for (const role of ['asymmetric', 'transit'] as const) {
       list: fc.constantFrom(...choices),
       isRetained: fc.boolean(),
     })
+
     const property = fc.property(fc.array(step), (steps) => {
-      const [entries, lists] = [new EntryTable(), new Map<string, ServiceForwardingRules>()]
+      const entries = new EntryTable()
+      const lists = new Map<string, ServiceForwardingRules>()
       let isWritten = false
+
       for (const { service, list, isRetained } of steps) {
         const copy = `${service} copy`
         entries.set(copy, NONE)
@@ -250,11 +255,13 @@ for (const role of ['asymmetric', 'transit'] as const) {
         lists.set(copy, (isRetained && lists.get(service)) || NONE).set(service, list)
         entries.set(service, list)
         for (const record of entries.drainChanges()) if (getEntryKey(record) === key) isWritten = record[0] === 2
+
         const present = new Set(lists.values())
         const expected = present.has(loose) && !present.has(strict)
         assert.deepEqual([isWritten, entries.all().map(getEntryKey).includes(key)], [expected, expected])
       }
     })
+
     fc.assert(property)
   })
 }

@@ -42,6 +42,7 @@ for (const { name, width } of WIDTHS) {
       fc.property(fc.array(fc.tuple(fc.integer({ min: 0, max: 255 }), linkChoice), { maxLength: 400 }), (changes) => {
         const table = new NativeResponderTable(width, toFilterKey)
         const map = new Map<string, LinkSelection>()
+
         for (const [number, to] of changes) {
           const key = buildKey(width, number)
           const text = encodeHex(key)
@@ -49,6 +50,7 @@ for (const { name, width } of WIDTHS) {
           assert.equal(table.set(key, to), to === null ? map.delete(text) : !map.has(text))
           if (to !== null) map.set(text, to)
         }
+
         const expected = [...map].toSorted(([a], [b]) => (a < b ? -1 : 1))
         assert.deepEqual(readEntries(table, width), expected)
         assert.deepEqual(

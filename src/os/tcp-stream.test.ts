@@ -14,6 +14,7 @@ test('TcpStream yields to the event loop after each full read from a fast sender
   await once(socket, 'connect')
   const endpoints = getSocketEndpoints(socket)
   assert.ok(endpoints)
+
   const ended = Promise.withResolvers<void>()
   let [bytes, reads, maxReads] = [0, 0, 0]
   const onData = (data: Uint8Array): void => {
@@ -22,10 +23,12 @@ test('TcpStream yields to the event loop after each full read from a fast sender
     if (reads++ === 0) setImmediate(() => (reads = 0))
     if (data.length === 2 ** 16) maxReads = Math.max(maxReads, reads)
   }
+
   new TcpStream(socket, endpoints).listen({ onData, onEnd: () => ended.resolve(), onClose: () => {} })
   await ended.promise
   socket.destroy()
   server.close()
+
   assert.equal(bytes, 2 ** 21)
   // Allow for the data that was already buffered, plus one more read.
   assert.ok(maxReads <= 2, `${maxReads} reads in one event-loop iteration`)

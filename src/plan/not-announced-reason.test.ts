@@ -240,34 +240,16 @@ test('a speaker on an unreachable node is never chosen to report why a Service i
   for (let at = 0; at < 20; at++) assert.ok(isNotAnnouncedReporter(`default/web-${at}`, { clusterState, node: 'a' }))
 })
 
+const checkInCluster = (spec: Parameters<typeof buildClusterState>[0], service = buildService()) =>
+  checkServiceHasAdvertisement(service, buildClusterState(spec))
+
 test('checkServiceHasAdvertisement returns null only if an advertisement of the pool selects a node', () => {
-  assert.equal(
-    checkServiceHasAdvertisement(buildService(), buildClusterState({ nodes: NODES }))?.reason,
-    'noMatchingAdvertisement',
-  )
-  assert.equal(
-    checkServiceHasAdvertisement(buildService(), buildClusterState({ nodes: NODES, l2: [buildL2Advertisement([])] }))
-      ?.reason,
-    'noMatchingAdvertisement',
-  )
-  assert.equal(
-    checkServiceHasAdvertisement(buildService({ ingress: [{ ip: '192.0.2.1' }] }), buildClusterState({}))?.reason,
-    'ipNotAllowed',
-  )
-  assert.equal(
-    checkServiceHasAdvertisement(
-      buildService(),
-      buildClusterState({ nodes: NODES, l2: [buildL2Advertisement(['a'])] }),
-    ),
-    null,
-  )
-  assert.equal(
-    checkServiceHasAdvertisement(
-      buildService(),
-      buildClusterState({ nodes: NODES, bgp: [buildBgpAdvertisement(['a'])] }),
-    ),
-    null,
-  )
+  assert.equal(checkInCluster({ nodes: NODES })?.reason, 'noMatchingAdvertisement')
+  assert.equal(checkInCluster({ nodes: NODES, l2: [buildL2Advertisement([])] })?.reason, 'noMatchingAdvertisement')
+  assert.equal(checkInCluster({}, buildService({ ingress: [{ ip: '192.0.2.1' }] }))?.reason, 'ipNotAllowed')
+
+  assert.equal(checkInCluster({ nodes: NODES, l2: [buildL2Advertisement(['a'])] }), null)
+  assert.equal(checkInCluster({ nodes: NODES, bgp: [buildBgpAdvertisement(['a'])] }), null)
 })
 
 test('checkSessionsEstablished names each BGPPeer with its cause and nodes if all sessions are down', () => {

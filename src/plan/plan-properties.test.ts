@@ -294,9 +294,11 @@ test('planBgp for several advertisements equals the merged routes of each advert
         const plan = planBgp(svc, endpoints, { clusterState: { ...clusterState, model }, node: 'n1' })
         return plan.announce ? plan.routes : []
       }
+
       const ads = clusterState.model.bgpByPool.get('a') ?? []
       const together = planRoutes(ads)
       const alone = ads.flatMap((ad) => planRoutes([ad]))
+
       for (const { peer: to, route } of together) {
         const same = alone.filter(
           (first) => first.peer === to && formatCidr(first.route.prefix) === formatCidr(route.prefix),

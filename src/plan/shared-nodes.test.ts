@@ -244,16 +244,19 @@ for (const plan of [planL2, planBgp]) {
       speakers: nodes.map((names) => new Set(names)),
       drained: nodes.map((names) => new Set(names)),
     })
+
     const property = fc.property(fc.array(sharer, { minLength: 2, maxLength: 4 }), state, (specs, fields) => {
       const announcers = listAnnouncers(plan, specs, fields)
       assert.ok(new Set(announcers.map(String).filter(Boolean)).size <= 1)
       if (plan === planL2) assert.ok(announcers.every(({ length }) => length <= 1))
+
       const before = listAnnouncers(plan, specs.slice(0, -1), fields)
       assert.deepEqual(
         announcers.slice(0, -1).map(({ length }) => length > 0),
         before.map(({ length }) => length > 0),
       )
     })
+
     fc.assert(property, { numRuns: 200 })
   })
 }

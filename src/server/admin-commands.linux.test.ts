@@ -75,8 +75,10 @@ test('sendLocalCommand runs an admin command over the local socket and returns t
     createLog('none'),
   )
   const daemon = { component: options.component, runDirectory: scratch }
+
   const response = await sendLocalCommand(daemon, buildDebugBgpRequest('fe80::1%eth0', true))
   assert.equal(response, 'debug logging for BGP peer tor-a, tor-b is now enabled')
+
   await assert.rejects(
     sendLocalCommand(daemon, buildDebugBgpRequest('x\ny', false)),
     /there is no BGP peer "x\\ny" on this node/,
@@ -85,6 +87,7 @@ test('sendLocalCommand runs an admin command over the local socket and returns t
     sendLocalCommand(daemon, { method: 'POST', path: '/api/v1/state' }),
     /method not allowed: use GET or HEAD/,
   )
+
   assert.deepEqual(commands.calls, [
     ['fe80::1%eth0', true],
     ['x\ny', false],

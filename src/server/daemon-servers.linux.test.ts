@@ -210,12 +210,14 @@ const AUTHORIZATION_CASES: Readonly<{ name: string; path: string; token: string 
 test('the HTTPS port serves metrics and the admin API to authorized clients only', async (t) => {
   const port = await findFreePort()
   const { close } = await startServers({ flags: { port, 'metrics-secure': true } })
+
   for (const { name, path, token, status } of AUTHORIZATION_CASES) {
     await t.test(name, async () => {
       const result = await get(path, { secure: true, port, ...(token !== undefined && { token }) })
       assert.equal(result.status, status, result.body)
     })
   }
+
   await t.test('the daemon serves an admin endpoint as JSON with one list item per line', async () => {
     const { body, type } = await get('/api/v1/state', { secure: true, port, token: 'reader' })
     assert.equal(type, 'application/json')
@@ -224,9 +226,11 @@ test('the HTTPS port serves metrics and the admin API to authorized clients only
       '{\n"leader": "me",\n"services": [\n{"service":"default/web"},\n{"service":"default/api"}\n]\n}\n',
     )
   })
+
   await t.test("the daemon's server rejects plain HTTP on the HTTPS port", async () => {
     await assert.rejects(get('/metrics', { port, token: 'reader' }))
   })
+
   await close()
 })
 
@@ -278,6 +282,7 @@ test('the HTTPS server applies the TLS flags', async (t) => {
     await assert.rejects(performHandshake(port, { maxVersion: 'TLSv1.2' }))
     await close()
   })
+
   await t.test(
     "the daemon's HTTPS server uses the configured cipher suites for TLS 1.2 and the default suites for TLS 1.3",
     async () => {
@@ -285,6 +290,7 @@ test('the HTTPS server applies the TLS flags', async (t) => {
       const suites = 'TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384, TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305_SHA256'
       const flags = { 'tls-min-version': 'VersionTLS12', 'tls-cipher-suites': suites, 'tls-curve-preferences': '24' }
       const { close } = await startServers({ flags: { port, 'metrics-secure': true, ...flags } })
+
       const { cipher } = await performHandshake(port, { maxVersion: 'TLSv1.2' })
       assert.equal(cipher, 'ECDHE-RSA-AES256-GCM-SHA384')
       await assert.rejects(performHandshake(port, { maxVersion: 'TLSv1.2', ciphers: 'ECDHE-RSA-AES128-GCM-SHA256' }))
@@ -331,10 +337,13 @@ test('the HTTPS server reloads a changed certificate and keeps it if the next on
     flags: { port, 'metrics-secure': true, 'metrics-cert-dir': directory },
   })
   const first = await performHandshake(port, {})
+
   await mountCertificate(directory, 'v2')
   await waitUntil('the new certificate is loaded', () => lines.some((line) => line.includes('certificate changed')))
   const second = await performHandshake(port, {})
   assert.notEqual(second.subject, first.subject)
+
+  // The third certificate is invalid.
   mkdirSync(join(directory, 'v3'))
   writeFileSync(join(directory, 'v3/tls.crt'), 'no certificate')
   writeFileSync(join(directory, 'v3/tls.key'), 'no key')
@@ -366,6 +375,7 @@ test('the HTTPS server is not ready with an unusable certificate and serves once
 
 test('the local socket file has mode 0600 and replaces a stale file left by a crash', async () => {
   const directory = prepareRunDirectory(join(scratch, 'socket'))
+
   const first = await startServers({ directory })
   const path = join(scratch, 'socket/controller.sock')
   assert.equal(first.socketPath, path)
@@ -373,15 +383,18 @@ test('the local socket file has mode 0600 and replaces a stale file left by a cr
   assert.equal((await get('/api/v1/history', { socketPath: path })).status, 200)
   assert.equal((await get('/metrics', { socketPath: path })).status, 200)
   assert.match((await get('/api/v2', { socketPath: path })).body, /available paths: \/metrics, \/api\/v1\/state, /)
+
   const second = await startServers({ directory, component: 'speaker' })
   assert.equal(second.socketPath, join(scratch, 'socket/speaker.sock'), 'each daemon has a separate socket')
   await Promise.all([first.close(), second.close()])
+
   // A killed process leaves its socket file behind.
   const dead = createServer().listen(path)
   await new Promise((resolve) => dead.once('listening', resolve))
   renameSync(path, `${path}.kept`)
   await new Promise((resolve) => dead.close(resolve))
   renameSync(`${path}.kept`, path)
+
   // If several daemons start concurrently, one binds the socket file and none fails.
   const several = await Promise.all([1, 2, 3].map(async () => await startServers({ directory })))
   assert.ok(several.some(({ socketPath }) => socketPath === path))

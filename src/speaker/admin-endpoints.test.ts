@@ -64,6 +64,7 @@ test("the speaker's admin API and metrics show announced Services and skip reaso
     buildNodeObject('iris2'),
     ...services,
   )
+
   const directory = { usable: false, path: '/run', reason: 'a test' } as const
   const history = new RecentLogBuffer({ component: 'speaker', directory, clock: systemClock })
   const log = history.wrapLog(createLog('none'))
@@ -79,6 +80,7 @@ test("the speaker's admin API and metrics show announced Services and skip reaso
     ignoreExcludeLabel: false,
     drainOnCordon: false,
   })
+
   const metrics = new MetricRegistry()
   registerSpeakerMetrics(metrics, speaker.view)
   registerK8sClientMetrics(metrics, speaker.view)
@@ -90,7 +92,9 @@ test("the speaker's admin API and metrics show announced Services and skip reaso
   })
   const getPlannedServices = () => JSON.parse([...streamJsonObject(endpoints.plan())].join('')).services
   const getAnnouncedSeries = async () => (await metrics.render()).match(/^metallb_speaker_announced.*/gm)
+
   assert.deepEqual(getPlannedServices(), [], 'the plan must be empty before the initial sync')
+
   await speaker.start()
   const web = { service: 'default/web', protocol: 'layer2', announce: true, ips: ['10.20.30.1'] }
   const skipReason = { reason: 'notOwner', message: 'node iris1 answers for 10.20.30.2' }
@@ -105,6 +109,7 @@ test("the speaker's admin API and metrics show announced Services and skip reaso
     [...streamJsonObject(endpoints.history())].join(''),
     /"event":"serviceAnnounced","service":"default\/web"/,
   )
+
   api.delete('Service', 'default', 'web')
   await new Promise(setImmediate)
   await new Promise(setImmediate)

@@ -135,12 +135,15 @@ test('extractTestFailures returns the error of each failed test, and shortens lo
     '        at TestContext.<anonymous> (file:///inner.ts:12:38)',
     '      actual: 0,',
   ]
+
   assert.deepEqual(extractTestFailures(['✖ failing tests:', '', ...inner].join('\n')), [
     '✖ it answers (12.5ms) test/inner.ts:9',
     '    AssertionError [ERR_ASSERTION]: 3 packets a second',
     '    0 !== 1',
   ])
+
   assert.deepEqual(extractTestFailures('✔ a\nℹ tests 1'), [])
+
   const seen = Array.from({ length: 20 }, (_, at) => `    line ${at}`)
   const long = extractTestFailures(['test at test/a.test.ts:9:3', '✖ a', ...seen, '  at b.ts'].join('\n'))
   const expected = [0, 1, 2, 3, 4, undefined, 12, 13, 14, 15, 16, 17, 18, 19]

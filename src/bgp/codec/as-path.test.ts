@@ -200,6 +200,7 @@ test('AS4_PATH and AS4_AGGREGATOR are sent only to 2-octet speakers, and only fo
 
 test('encodeAsPath splits segments with more than 255 AS numbers and omits empty segments', () => {
   const asns = Array.from({ length: 600 }, (_, index) => index + 1)
+
   const read = decodeAsPath(
     encodeAsPath(
       [
@@ -210,6 +211,7 @@ test('encodeAsPath splits segments with more than 255 AS numbers and omits empty
     ),
     4,
   )
+
   assert(typeof read !== 'string')
   assert.deepEqual(
     read.map((segment) => segment.asns.length),

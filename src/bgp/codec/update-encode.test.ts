@@ -44,6 +44,7 @@ test('UPDATE encoder writes MP_REACH_NLRI first and the other attributes in type
     asPath: [],
     origin: 'incomplete',
   }
+
   const reach: ReachableNlri = { family: 'ipv4', nextHops: [ip('10.9.0.2')], prefixes: [cidr('192.0.2.0/24')] }
   const before = '40010102 400200'
   const after =
@@ -52,6 +53,7 @@ test('UPDATE encoder writes MP_REACH_NLRI first and the other attributes in type
     [...packAnnouncements(reach, attributes, IBGP_OPTIONS)],
     [buildUpdateFromHex(`${before} 400304 0a090002 ${after}`, '18 c00002')],
   )
+
   const reach6: ReachableNlri = { family: 'ipv6', nextHops: [ip('2001:db8:9::2')], prefixes: [cidr('2001:db8:c::/48')] }
   assert.deepEqual(
     [...packAnnouncements(reach6, attributes, IBGP_OPTIONS)],

@@ -113,11 +113,13 @@ test('formatSarif prints a SARIF 2.1.0 log with rules and result locations', () 
     },
   ]
   const driver = { name: 'metallb', semanticVersion: VERSION, rules }
+
   assert.deepEqual(JSON.parse(formatSarif(REPORT)), {
     $schema: 'https://docs.oasis-open.org/sarif/sarif/v2.1.0/os/schemas/sarif-schema-2.1.0.json',
     version: '2.1.0',
     runs: [{ tool: { driver }, columnKind: 'utf16CodeUnits', results }],
   })
+
   assert.deepEqual(JSON.parse(formatSarif(EMPTY_REPORT)).runs[0].results, [])
 })
 

@@ -84,16 +84,19 @@ for (const { name, args = [], options, reaction, status, output, patched } of CA
       api.put(NODES, { metadata: { name: node } })
       api.put(CONFIGURATION_STATES, { metadata: getStateName(node), status: node === 'n3' ? {} : PENDING })
     }
+
     api.onWrite(({ name: node }) =>
       context.clock.after(1000, () => {
         if (reaction === 'disappear') api.delete(CONFIGURATION_STATES, getStateName(node))
         if (reaction === undefined) api.put(CONFIGURATION_STATES, { metadata: getStateName(node) })
       }),
     )
-    assert.equal(
-      await context.run(() => runFailback(context, args, { timeout: 30_000, dryRun: 'none', ...options })),
-      status,
+
+    const exitStatus = await context.run(() =>
+      runFailback(context, args, { timeout: 30_000, dryRun: 'none', ...options }),
     )
+
+    assert.equal(exitStatus, status)
     assert.match(`${context.stdout}${context.stderr}`, output)
     assert.deepEqual(
       api.writes.map((write) => write.name),

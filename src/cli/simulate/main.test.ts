@@ -70,6 +70,7 @@ test('metallb simulate shows that a Local Service restricts the nodes of a Clust
       endpoints: [{ addresses: ['10.244.0.1'], nodeName: 'n2' }],
     },
   ]
+
   const metadata = { name: 'all', namespace: 'metallb-system' }
   const objects = [
     ...['n1', 'n2', 'n3'].map((name) => buildNodeObject(name)),
@@ -85,10 +86,12 @@ test('metallb simulate shows that a Local Service restricts the nodes of a Clust
     ...buildSharer('mqtt', 1883, 'Cluster'),
     ...buildSharer('traefik', 80, 'Local'),
   ]
+
   const { stdout } = runSimulateCommand(
     ['-', '-o', 'table'],
     objects.map((object) => JSON.stringify(object)).join('\n---\n'),
   )
+
   const rows = /layer 2: n2\s+bgp: \S+ to all from n2\s+shared by default\/mqtt and default\/traefik \(oldest first\)/g
   assert.equal(stdout.match(rows)?.length, 2, stdout)
 })

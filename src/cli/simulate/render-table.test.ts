@@ -87,6 +87,7 @@ test('simulate -o table names the address of a dual-stack Service that no BGP se
     writeFileSync(file, objects.join('\n---\n'))
     return await simulateAsTable(file)
   }
+
   assert.match(
     await simulateWith(''),
     /192.0.2.1\/32 to web.*\n +not announced \(noPeer\)\n +No BGP session carries 2001:db8::1\./,

@@ -85,7 +85,9 @@ for (const { name, state, address = '10.0.2.15', ready = 'True', expected } of [
       status: { phase: 'Running' },
     })
     putSpeakerState(context, state)
+
     const { findings } = await readClusterStatus(context)
+
     assert.deepEqual(
       findings.map(({ severity, code }) => `${severity} ${code}`),
       expected,

@@ -113,6 +113,7 @@ test('vtysh "show bgp summary json" groups peers by address family and uses FRR\
     desc: 'tor-a',
     pfxSnt: 2,
   })
+
   const listPeers = (family: string) => Object.keys(getNestedField(output, family, 'peers') ?? {})
   assert.deepEqual(
     [listPeers('ipv4Unicast'), listPeers('ipv6Unicast')],

@@ -44,6 +44,7 @@ for (const { name, announcer, isReadable, expected } of [
       buildSharer('b', 25),
     ])
     context.after(() => controller.stop())
+
     const endpoints = NODES.map((node) => buildReadyEndpoint(node))
     const otherEndpoints = isReadable ? [buildReadyEndpoint(announcer)] : null
     const announcers = new Map([['shop/a', [{ node: announcer, protocol: 'layer2' as const, via: [] }]]])
@@ -52,7 +53,9 @@ for (const { name, announcer, isReadable, expected } of [
       cluster: { ...INSTALLED_FACTS, speakers: null, endpoints },
       fetchEndpoints: (service: { name: string }) => Promise.resolve(service.name === 'a' ? endpoints : otherEndpoints),
     }
+
     const { steps } = await explain(sources, { kind: 'service', name: 'shop/a', nowMs: 0 })
+
     const facts = steps.flatMap((step) => step.facts)
     const text = facts.map((fact) => fact.text).join('\n')
     assert.match(text, /shared by shop\/a and shop\/b/)

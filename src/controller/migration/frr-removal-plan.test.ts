@@ -125,6 +125,7 @@ test('buildNodeExclusionPatch adds the node exclusion to every nodeSelectorTerm 
   const zones = ['x', 'y'].map((zone) => ({ matchExpressions: [{ key: 'zone', operator: 'In', values: [zone] }] }))
   const required = { requiredDuringSchedulingIgnoredDuringExecution: { nodeSelectorTerms: zones } }
   const exclusion = { matchFields: [{ key: 'metadata.name', operator: 'NotIn', values: ['a'] }] }
+
   assert.deepEqual(buildPatch('a', { nodeAffinity: required }), {
     metadata: { resourceVersion: '7' },
     spec: {

@@ -244,7 +244,9 @@ test('BackendPodProber limits the size of a cached Pod even if every field of th
       'next',
     ),
   )
+
   const backends = (await createBackendPodProber(api, new SimClock())([buildService('web')])).get('shop/web')
+
   assert.deepEqual([backends?.pods.length, backends?.isComplete], [10, false])
   assert.ok(JSON.stringify(backends).length < 30_000)
 })
@@ -261,15 +263,18 @@ test('BackendPodProber runs four Pod list requests at once, and aborts a slow on
     yield* streamList([])
   })
   const read = createBackendPodProber(api, clock)
+
   const starved = read(createServices('tenant', 5))
   await clock.advance(1000)
   assert.equal(slow.length, 4)
+
   await clock.advance(4000)
   assert.equal((await starved).size, 0)
   assert.deepEqual(
     slow.map(({ aborted }) => aborted),
     [true, true, true, true, false],
   )
+
   assert.ok((await read([buildService('web')])).has('shop/web'))
 })
 

@@ -317,6 +317,7 @@ test('AnnouncedConditionReconciler rate-limits writes for 2,000 Services after a
   await lead()
   const names = Array.from({ length: 2000 }, (_, index) => `web-${index}`)
   for (const name of names) conditions.setService(`default/${name}`, WITH_ADDRESS)
+
   let maxPerSecond = 0
   const pass = async (seconds: number) => {
     const all: string[] = []
@@ -328,14 +329,19 @@ test('AnnouncedConditionReconciler rate-limits writes for 2,000 Services after a
     }
     return all
   }
+
+  // No node announces the Services.
   const falseWrites = await pass(NOT_ANNOUNCED_GRACE_MS / 1000 + 30)
   assert.ok(falseWrites.length > 200 && falseWrites.every((line) => line.includes(' False ')), `${falseWrites.length}`)
+
+  // All are announced before the backlog is written.
   for (const name of names) emit(toAppliedEvent(buildStatus(`l2-${name}`, name)))
   const trueWrites = await pass(60)
   assert.deepEqual(
     trueWrites.toSorted(),
     falseWrites.map((line) => line.replace('False notOwner', 'True Announced')).toSorted(),
   )
+
   assert.ok(maxPerSecond <= MAX_CONDITION_WRITES_PER_SECOND + 1, `${maxPerSecond} writes in one second`)
 })
 

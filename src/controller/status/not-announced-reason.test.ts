@@ -134,9 +134,12 @@ test('the reason for an unannounced Service names the missing advertisement, and
     transient: true,
   } as const
   const held = [{ part: 'bgp', nodes: null, hasFallback: false }] as const
+
   const reported = attributeToConfigError(diagnosis, { staleParts: held, problems: [error] })
   assert.ok(reported?.message.startsWith(diagnosis.message), 'the error may be unrelated')
   assert.match(reported?.message ?? '', /blocks changes to the BGP configuration: BGPPeer tor .* no Secret/)
+
+  // The reason stays unchanged if the error cannot be its cause.
   const noPeer = { ...diagnosis, reason: 'noPeer' } as const
   const layer2 = [{ part: 'layer2', nodes: null, hasFallback: false }] as const
   assert.equal(attributeToConfigError(noPeer, { staleParts: layer2, problems: [error] }), noPeer)

@@ -238,6 +238,7 @@ test('the probes of a balanced Service cover its owner, its targets and its succ
   const clusterState = buildClusterState(spec, { networks: buildNetworks({ a: BOTH, b: BOTH, c: BOTH }) })
   const service = buildService({ externalTrafficPolicy: 'Local' })
   const endpoints = NODES.map((node) => buildReadyEndpoint(node))
+
   const path = { address: '10.0.0.1', protocol: 'layer2', nextHop: '10.0.0.1', isBalanced: true }
   assert.deepEqual(
     NODES.flatMap((node) =>
@@ -248,6 +249,7 @@ test('the probes of a balanced Service cover its owner, its targets and its succ
       { ...path, node: 'b', nodeAddress: '192.168.1.2' },
     ],
   )
+
   assert.equal(
     assignSuccessorProbes(service, endpoints, { clusterState, node: 'a', cause: 'drain' })[0]?.isBalanced,
     true,

@@ -550,6 +550,7 @@ test('loadConfig parses a BGPAdvertisement with all fields set', () => {
     med: 0,
     asPrepend: { count: 2 },
   }
+
   assert.deepEqual(loadTestConfig(...BASE_OBJECTS, buildBgpAdvertisement('b', spec)).model?.bgpByPool.get('wide'), [
     {
       name: 'b',

@@ -184,6 +184,7 @@ test('parsing core Kubernetes objects with arbitrary content never throws', () =
     endpoints: section,
   })
   const referring = buildPeerObject('p', { passwordSecret: { name: 'x' } })
+
   check(
     property(sections, constantFrom('x', 'bgpextras'), (content, name) => {
       const kinds = ['Node', 'Namespace', 'Secret', 'ConfigMap'].map((kind) => buildCoreObject(kind, name, content))

@@ -164,18 +164,14 @@ test('buildBgpPasswordsSecretData copies only the passwords that peers reference
     type: 'Opaque',
     data: { secretkey: toBase64('a gossip key') },
   })
-  const shown = JSON.stringify(
-    listCopiedSecrets(
-      buildCopy(
-        [buildPeerWithSecret('bgp'), buildPeerWithSecret('tls', 'tls.key')],
-        buildBgpSecret(),
-        tls,
-        memberlistSecret,
-      ),
-    ),
-  )
+  const peers = [buildPeerWithSecret('bgp'), buildPeerWithSecret('tls', 'tls.key')]
+
+  const copy = buildCopy(peers, buildBgpSecret(), tls, memberlistSecret)
+
+  const shown = JSON.stringify(listCopiedSecrets(copy))
   assert.match(shown, new RegExp(toBase64('s3cret')))
   for (const other of ['other', 'a key', 'a gossip key']) assert.doesNotMatch(shown, new RegExp(toBase64(other)))
+
   assert.deepEqual(
     buildBgpPasswordsSecretData([buildPeerObject('open', { password: 'x' })], () => undefined),
     {},

@@ -38,6 +38,7 @@ test('parseService parses a Service as the API server returns it', () => {
   }
   const status = { loadBalancer: { ingress: [{ ip: '192.0.2.1', ipMode: 'VIP' }, { hostname: 'lb.example.com' }] } }
   const given = { creationTimestamp: '2026-01-02T03:04:05Z', resourceVersion: '1234' }
+
   assert.deepEqual(parseService(buildService(spec, status, given), { fillDefaults: false }), {
     ok: true,
     service: {
@@ -215,6 +216,7 @@ test('trimServiceForSpeaker keeps announcement fields, unknown fields and unknow
     { ...status, conditions: [{ type: 'metallb.io/x' }] },
     { annotations: { ...annotations, ...dropped } },
   )
+
   assert.deepEqual(
     trimServiceForSpeaker(full),
     buildService({ ...spec, ports: [{ port: 80 }] }, status, { annotations }),

@@ -148,15 +148,19 @@ for (const { name, allocatedAtMs } of ALLOCATION_RACES) {
       reply: (ip) => replies[ip] ?? [],
     })
     await collectProbes(400)
+
     replies['192.0.2.2'] = [MAC]
     replies['192.0.2.3'] = [NODE_MAC]
     await collectProbes(allocatedAtMs - 400)
     allocate('192.0.2.2')
     await collectProbes(2400 - allocatedAtMs)
+
+    // Release the address while the round is still running.
     replies['192.0.2.2'] = []
     allocate('192.0.2.2', [])
     configure(buildPoolObject('renamed', ['192.0.2.0/24']), buildL2Advertisement('all'))
     await collectProbes(400)
+
     assert.deepEqual(
       report.externalHosts.filter(({ address }) => address === '192.0.2.2'),
       [],
@@ -191,8 +195,10 @@ test('FreeAddressScanner probes two new pools in one burst during a rate-limited
     reply,
     probeMs: 60_000,
   })
+
   await collectProbes(1000)
   assert.deepEqual(burst.splice(0), listAddresses(10, 10))
+
   configure(
     old,
     buildPoolObject('x', ['192.0.2.100-192.0.2.199']),
@@ -201,6 +207,7 @@ test('FreeAddressScanner probes two new pools in one burst during a rate-limited
   )
   await collectProbes(150)
   assert.deepEqual([report.probedPools.length, report.externalHosts], [1, []])
+
   await collectProbes(100)
   assert.deepEqual(burst.toSorted(), [
     ...listAddresses(100, MAX_PROBES_PER_BURST / 2),

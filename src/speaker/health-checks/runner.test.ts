@@ -174,12 +174,14 @@ test('HealthCheckRunner probes a fair share per namespace and warns once when th
   for (let at = 0; at < 500; at++) runner.onPlanned(buildGreedyService(at))
   runner.onPlanned(buildNotOwned('modest/web'))
   runner.onPlanned(buildNotOwned('modest/dns', HEALTHZ))
+
   await waitForProber()
   await clock.advance(INTERVAL_MS - 1)
   const ports = new Set(probes.map((probe) => probe.split(' ')[1]))
   assert.deepEqual(new Set(states.at(-1)?.keys()), ports)
   assert.ok(ports.size > 180 && ports.size < 250, `${ports.size}`)
   assert.ok(ports.has('8080/') && ports.has('32100/healthz'))
+
   runner.onPlanned(buildGreedyService(500))
   await clock.advance(0)
   assert.deepEqual(
@@ -231,15 +233,18 @@ test('HealthCheckRunner stops a health check when its last Service is removed, a
   runner.onPlanned(buildNotOwned('a/dns'))
   await waitForProber()
   await clock.advance(TIME_TO_PASS_MS)
+
   runner.onPlanned(buildDeleted('a/web'))
   await clock.advance(INTERVAL_MS)
   assert.deepEqual(formatPublished(states), ['8080/ passing'])
+
   runner.onPlanned(buildNotOwned('a/dns', null)) // The Service's annotation was removed.
   await clock.advance(0)
   assert.deepEqual(formatPublished(states), [])
   probes.length = 0
   await clock.advance(TIME_TO_FAIL_MS)
   assert.deepEqual(probes, [])
+
   runner.onPlanned(buildAnnounced('a/web'))
   await clock.advance(0)
   assert.deepEqual(formatPublished(states), ['8080/ pending'])

@@ -54,8 +54,10 @@ test('AddressConflictReporter logs a persistent conflict and records an Event on
   conflicts.onPlanned(buildAnnounced('a/web', IP))
   conflicts.onPlanned(buildAnnounced('a/dns', IP, '192.0.2.2'))
   conflicts.onPlanned(buildAnnounced('a/other', '192.0.2.2'))
+
   injectConflict(0)
   assert.deepEqual(events, [])
+
   injectConflict(2001)
   const expected = ['Warning addressConflict a/web (uid of a/web)', 'Warning addressConflict a/dns (uid of a/dns)']
   assert.deepEqual(events, expected)
@@ -153,6 +155,7 @@ test('AddressConflictReporter only notes an unknown host during a migration, and
   let isMigrating = true
   const { conflicts, events, lines, injectConflict } = createFixture(() => isMigrating)
   conflicts.onPlanned(buildAnnounced('a/web', IP))
+
   for (const ms of [0, 3000, 6000]) injectConflict(ms)
   assert.deepEqual([events, [...conflicts.active()], [...conflicts.counts()]], [[], [], [[IP, 0]]])
   assert.deepEqual(
@@ -165,6 +168,7 @@ test('AddressConflictReporter only notes an unknown host during a migration, and
     note.message,
     /^An unidentified host \(02:00:00:00:00:ff\) answered for 192.0.2.1 on interface eth0\. It may be a node/,
   )
+
   isMigrating = false
   injectConflict(7000)
   assert.deepEqual([events, conflicts.refreshNotes()], [[], []])

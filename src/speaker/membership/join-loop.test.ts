@@ -28,10 +28,12 @@ test('MemberlistJoinLoop contacts 40 unresponsive speakers within two seconds, s
       },
     },
   })
+
   const startMs = clock.monotonicMs()
   void joinLoop.run()
   await clock.advance(2000)
   joinLoop.stop()
+
   assert.equal(new Set(attempts.map(({ address }) => address)).size, peers.length)
   assert.deepEqual(
     [...new Set(attempts.map(({ atMs }) => atMs - startMs))],

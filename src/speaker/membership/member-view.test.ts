@@ -188,11 +188,15 @@ const computeFingerprints = (...members: LiveMember[]) =>
 
 test('the fingerprint of the memberlist members changes only if metadata that can affect every Service changes', () => {
   const base = computeFingerprints(passing('a', '80/'), buildMember('b'))
+
+  // These changes keep the fingerprint.
   assert.equal(
     computeFingerprints(buildMember('b', { macs: ['02:00:00:00:00:01'], version: '9' }), passing('a', '80/')),
     base,
   )
   assert.equal(computeFingerprints(failing('a', '80/'), passing('b', '81/')), base)
+
+  // These change it.
   assert.notEqual(computeFingerprints(passing('a', '80/')), base)
   assert.notEqual(
     computeFingerprints(passing('a', '80/'), buildMember('b', { missingInterfaces: new Set(['eth1']) })),
@@ -200,6 +204,8 @@ test('the fingerprint of the memberlist members changes only if metadata that ca
   )
   assert.notEqual(computeFingerprints(passing('a', '80/'), buildMember('b', { announces: false })), base)
   assert.notEqual(computeFingerprints(passing('a', '80/'), buildMember('b', { l2Disabled: true })), base)
+
+  // A missing BGP session changes it only while a node is drained.
   const drained = computeFingerprints(passing('a', '80/'), buildMember('b', { drained: true }))
   assert.notEqual(drained, base)
   assert.equal(computeFingerprints(passing('a', '80/'), buildMember('b', { noBgpSession: true })), base)

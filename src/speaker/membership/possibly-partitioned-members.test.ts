@@ -93,6 +93,7 @@ test('PossiblyPartitionedMemberTracker keeps only the 1,024 most recently lost m
 test('PossiblyPartitionedMemberTracker selects symmetric BFD peers across the two halves of a partitioned memberlist', () => {
   const names = Array.from({ length: 50 }, (_, number) => `node${number}`)
   const halves = [names.slice(0, 25), names.slice(25)] as const
+
   const meshPeersByNode = new Map<string, string[]>()
   for (const [localHalf, remoteHalf] of [halves, halves.toReversed()]) {
     for (const self of localHalf ?? []) {
@@ -105,11 +106,13 @@ test('PossiblyPartitionedMemberTracker selects symmetric BFD peers across the tw
       )
     }
   }
+
   const allMeshPeers = selectBfdMeshPeers('node3', names)
   assert.deepEqual(
     meshPeersByNode.get('node3'),
     allMeshPeers.filter((name) => halves[1].includes(name)),
   )
+
   for (const [self, others] of meshPeersByNode) {
     for (const other of others) assert.ok(meshPeersByNode.get(other)?.includes(self))
   }

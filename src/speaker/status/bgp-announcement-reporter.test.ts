@@ -98,13 +98,17 @@ test('BgpAnnouncementReporter names another announcing node once if this node ha
     reporter.onServicePlanned({ ...makeBgpPlan(makeRoute(1)), key })
     reporter.onAnnouncementStart(key)
   }
+
   begin('a/web')
   await clock.advance(BGP_SESSION_DOWN_REPORT_DELAY_MS)
   assert.deepEqual([messages, clock.pendingTimerCount], [[], 0])
+
+  // Another node announces the Services, which is reported after the delay.
   setRemoteSender('n2')
   begin('a/db')
   await clock.advance(BGP_SESSION_DOWN_REPORT_DELAY_MS - 1)
   assert.deepEqual(messages, [])
+
   await clock.advance(1)
   setRemoteSender('n3')
   reporter.onSessionChange('tor', true)

@@ -37,8 +37,10 @@ test('BgpSessionEventRecorder emits a Warning for a BGP session with limitations
 
 test('BgpSessionEventRecorder emits Events on the BGPPeer when a session comes up and goes down', () => {
   const { events, written } = createFixture()
+
   events.up('tor')
   events.down('tor', 'the hold time is over')
+
   const object = { kind: 'BGPPeer', namespace: 'metallb-system', name: 'tor' }
   assert.deepEqual(written, [
     { object, uid: 'u', type: 'Normal', reason: 'BGPSessionUp', message: 'node "n" has a BGP session with peer "tor"' },
@@ -50,6 +52,7 @@ test('BgpSessionEventRecorder emits Events on the BGPPeer when a session comes u
       message: 'node "n" has lost its BGP session with peer "tor": the hold time is over',
     },
   ])
+
   written.length = 0
   events.up('spine')
   assert.deepEqual(

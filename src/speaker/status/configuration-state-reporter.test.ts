@@ -104,12 +104,14 @@ test('ConfigurationStateReporter reports a problem found on the node as a condit
   const { state, takeWrites, advanceClock } = createFixture()
   state.start()
   state.setProblems([])
+
   const finding = { code: 'mtuMismatch', severity: 'warning', message: 'eth0 is larger', fix: 'ip link' } as const
   state.setFindings([finding])
   advanceClock(60_000)
   state.setFindings([{ ...finding, message: 'eth0 is much larger' }])
   state.setFindings([{ ...finding, message: 'eth0 is much larger' }])
   state.setFindings([])
+
   const condition = { type: 'metallb.io/mtuMismatch', status: 'True', reason: 'MtuMismatch', lastTransitionTime: START }
   const healthy = status('', START)
   const makeUnhealthyStatus = (message: string) => ({

@@ -59,13 +59,16 @@ for (const { name, hasMemberlist, announced, expected } of CASES) {
     }
     const tracker = new DrainStatusTracker(options, decisions)
     const drained = buildClusterState({ nodes: [buildNode('n1')] }, { drained: new Set(['n1']) })
+
     const { layer2 = [], bgp = [] } = announced
     const remaining = layer2.length + bgp.length
     assert.deepEqual(tracker.update(drained)?.result, {
       message: `node n1 is drained${expected}`,
       status: { id: '', remaining, layer2Services: layer2, bgpServices: bgp, memberlistDisabled: !hasMemberlist },
     })
+
     assert.equal(tracker.update(drained), null)
+
     const undrained = buildClusterState({ nodes: [buildNode('n1')] }, { drained: new Set() })
     assert.deepEqual([tracker.update(undrained), tracker.update(undrained)], [{ result: null }, null])
   })

@@ -35,6 +35,7 @@ for (const { name, reads, expected } of CASES) {
     let liveness = createClusterLiveness(0)
     let renewals = 0
     let observed = ''
+
     for (const [second, letter] of reads.split('').entries()) {
       const nowMs = second * 1000
       if (letter === 'r') renewals++
@@ -44,6 +45,7 @@ for (const { name, reads, expected } of CASES) {
           ? { ok: false, isDenied: letter === '!', reason: 'no' }
           : { ok: true, renewTime, wallMs: renewals * 1000 }
       liveness = updateClusterLiveness(liveness, result, nowMs)
+
       const code = explainClusterNotAlive('b', liveness, nowMs)?.code
       observed += isClusterAlive(liveness, nowMs)
         ? '+'
@@ -53,6 +55,7 @@ for (const { name, reads, expected } of CASES) {
             ? 'r'
             : 'c'
     }
+
     assert.equal(observed, expected)
   })
 }

@@ -451,13 +451,16 @@ test('import reads a cluster without writing to it or reading its Secrets', asyn
     const { metadata, ...rest } = parse(text)
     api.put(resource, { ...rest, metadata: { ...metadata, ...(resource.namespaced && { namespace: 'kube-system' }) } })
   }
+
   const pools = defineResource('cilium.io/v2alpha1', 'ciliumloadbalancerippools', 'CiliumLoadBalancerIPPool')
   put({ ...pools, namespaced: false }, pool('blocks: [{start: 10.2.0.1}]'))
   api.fail(({ path }) => path.startsWith('/apis/cilium.io/v2/'), 'notFound')
   put(CONFIG_MAPS, RANGE)
   put(DAEMON_SETS, kubeVip({ vip_arp: 'true' }))
   put(SERVICES, service('web', '10.1.0.12'))
+
   assert.equal(await runCommandLine(context, ['import', '-n', 'lb', '-o', 'json']), 0, context.stderr)
+
   const { helmValues, manifests, services } = JSON.parse(context.stdout)
   assert.deepEqual([helmValues, services], [{ compatibility: ['cilium', 'kube-vip'], 'speaker.ping': true }, 1])
   assert.deepEqual(

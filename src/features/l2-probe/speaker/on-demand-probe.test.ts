@@ -23,6 +23,7 @@ test('probeAddressOnDemand lists its own node if the kernel replies for the addr
       clock: systemClock,
     },
   )
+
   assert.ok(result && 'nodes' in result)
   const { facts } = explainOnDemandL2ProbeResult(result, [{ announcers: [{ node: 'node-3', protocol: 'layer2' }] }])
   assert.deepEqual(facts.slice(1), [

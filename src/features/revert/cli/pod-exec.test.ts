@@ -49,15 +49,16 @@ for (const { name, frames, expected } of [
     })
     await once(server.listen(0, '127.0.0.1'), 'listening')
     context.after(() => server.close())
+
     const kubeconfig = join(createScratchDirectory('pod-exec'), 'kubeconfig')
     const cluster = { server: `http://127.0.0.1:${Number(getNestedField(server.address(), 'port'))}` }
     const contexts = [{ name: 'a', context: { cluster: 'a' } }]
     writeFileSync(kubeconfig, JSON.stringify({ clusters: [{ name: 'a', cluster }], contexts, 'current-context': 'a' }))
     const execInPod = createPodExec({ kubeconfig, as: 'ann' })
-    assert.deepEqual(
-      await execInPod({ namespace: 'ns', pod: 'p', container: 'frr', command: ['vtysh', '-c', 'a b'] }),
-      expected,
-    )
+
+    const result = await execInPod({ namespace: 'ns', pod: 'p', container: 'frr', command: ['vtysh', '-c', 'a b'] })
+
+    assert.deepEqual(result, expected)
     assert.match(requests[0]?.url ?? '', /^\/api\/v1\/namespaces\/ns\/pods\/p\/exec\?.*command=a%20b&container=frr$/)
     assert.equal(requests[0]?.headers['impersonate-user'], 'ann')
   })

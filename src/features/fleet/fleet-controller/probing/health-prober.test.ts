@@ -107,11 +107,13 @@ for (const attackers of [1, 20]) {
         onEnd({ reason: '', isUnresponsive: false })
       },
     })
+
     const hanging = [...buildMembers(1500)].map(
       ([key, one], index) => [key, { ...one, tenant: `/${index % attackers}` }] as const,
     )
     prober.set(new Map(hanging))
     await clock.advance(5050)
+
     prober.set(
       new Map<string, ProbedMember>([
         ...hanging,
@@ -119,6 +121,7 @@ for (const attackers of [1, 20]) {
       ]),
     )
     await clock.advance(15_050)
+
     assert.ok(started.healthy >= 3, `${started.healthy} probes in three intervals`)
     assert.ok(started.hanging <= MAX_CONCURRENT_PROBES + attackers * MIN_CONCURRENT_PROBES_PER_TENANT)
     prober.close()

@@ -120,6 +120,7 @@ test('RemoteClusterManager does not block reconciling on a cluster whose Lease i
     const common = { self: 'a', namespace: 'metallb-system', clock: fastClock, log: createLog('none') }
     const remotes = new RemoteClusterManager({ ...common, onChange: () => {} })
     const connectivity = new ClusterConnectivityTracker(fastClock, common.log)
+
     try {
       remotes.applyEvents([{ type: 'applied', object: buildSecret(url) }])
       await waitUntil(() => message.test(remotes.getProblem('b')?.message ?? ''))
@@ -127,6 +128,7 @@ test('RemoteClusterManager does not block reconciling on a cluster whose Lease i
       connectivity.update(remotes)
       assert.equal(remotes.getProblem('b')?.code, code)
       assert.deepEqual([remotes.get('b')?.isAlive, connectivity.all.get('b')?.isReachable], [false, false])
+
       broken.handler = sendEmptyList
       await waitUntil(() => remotes.get('b')?.isAlive === true && remotes.getProblem('b') === null)
     } finally {
@@ -135,6 +137,7 @@ test('RemoteClusterManager does not block reconciling on a cluster whose Lease i
       server.close()
     }
   }
+
   await Promise.all(CASES.map((one) => t.test(one[0], () => check(one))))
 })
 
@@ -152,9 +155,11 @@ test('readRemoteMemberStatuses drops the address of a cluster without the Global
     addresses: new Map([['b', known]]),
   }
   const readAddresses = () => readRemoteMemberStatuses({ remotes, allowlist }, query, ['b']).addresses.get('b')
+
   try {
     remotes.applyEvents([{ type: 'applied', object: buildSecret(url) }])
     assert.deepEqual(readAddresses(), known, 'the last known address must be kept until the cluster is read')
+
     await waitUntil(() => remotes.get('b')?.isAlive === true)
     assert.deepEqual(readAddresses(), [])
   } finally {
