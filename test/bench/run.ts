@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Implements `make bench`. Runs every *.bench.ts in this directory and exits with status 1 if a measurement exceeds its
- * threshold. `--brief` shortens the measurements, and `--record` updates the table in docs/dev/benchmarks.md. Positional
- * arguments select benchmarks by name, and `--folder` selects another directory under test/.
+ * threshold or a benchmark crashes. `--brief` shortens the measurements, and `--record` updates the table in
+ * docs/dev/benchmarks.md. Positional arguments select benchmarks by name, and `--folder` selects another directory under
+ * test/.
  */
 import { fork } from 'node:child_process'
 import { globSync, readFileSync, writeFileSync } from 'node:fs'
@@ -38,9 +39,10 @@ async function measure(file: string): Promise<readonly Measurement[]> {
   return await new Promise((resolve, reject) => {
     let measurements: readonly Measurement[] | undefined
     child.on('message', (message: readonly Measurement[]) => (measurements = message))
-    child.on('exit', (code) => {
+    child.on('exit', (code, signal) => {
+      const cause = signal ?? `status ${code}`
       if (measurements !== undefined && code === 0) resolve(measurements)
-      else reject(new Error(`${file} exited with status ${code} and ${measurements ? 'figures' : 'no figures'}`))
+      else reject(new Error(`${file} exited with ${cause} and ${measurements ? 'figures' : 'no figures'}`))
     })
   })
 }
@@ -50,8 +52,15 @@ async function measureWithRetries(file: string): Promise<readonly Measurement[]>
   const first = await measure(file)
   const missed = first.filter(shouldRerun)
   if (missed.length === 0) return first
+
   process.stderr.write(`${file}, running twice more for:\n${formatReport(missed)}`)
-  return mergeRuns([first, await measure(file), await measure(file)])
+  try {
+    return mergeRuns([first, await measure(file), await measure(file)])
+  } catch (error) {
+    // These figures are not returned, because only the median of three runs may be recorded after a miss.
+    process.stdout.write(`${file}, first run only:\n${formatReport(first)}`)
+    throw error
+  }
 }
 
 function record(measurements: readonly Measurement[]): void {
@@ -62,11 +71,17 @@ function record(measurements: readonly Measurement[]): void {
 
 const initialLoad = loadavg()[0] ?? 0
 const measurements: Measurement[] = []
+const crashes: string[] = []
 for (const file of globSync('*.bench.ts', { cwd: FOLDER }).toSorted()) {
-  if (names.length === 0 || names.includes(file.replace('.bench.ts', ''))) {
+  if (names.length > 0 && !names.includes(file.replace('.bench.ts', ''))) continue
+  try {
     measurements.push(...(await measureWithRetries(file)))
+  } catch (error) {
+    crashes.push(error instanceof Error ? error.message : String(error))
   }
 }
+
 process.stdout.write(formatReport(measurements))
-if (measurements.length === 0 || measurements.some(exceedsThreshold)) process.exitCode = 1
+for (const crash of crashes) process.stderr.write(`✖ ${crash}\n`)
+if (crashes.length > 0 || measurements.length === 0 || measurements.some(exceedsThreshold)) process.exitCode = 1
 if (flags.record) record(measurements)
