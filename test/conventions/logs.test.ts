@@ -32,3 +32,23 @@ test('docs/reference/logs.md documents exactly the structured log keys that the 
   assert.ok(documented.length > 10)
   assert.deepEqual(documented.filter((name) => !standardKeys.has(name)).toSorted(), known.toSorted())
 })
+
+/** A call of a logger whose message is a string or a template. The second group is its text. */
+const LOG_CALL = /[lL]og\??\.(?:debug\?\.|info|warn|error)\(\s*(['`"])((?:\\.|(?!\1).)*)\1/gs
+/** A capitalized first word that is no acronym or name. `Released IP` is the counterpart of the Event `Assigned IP`. */
+const CAPITALIZED_WORD = /^(?!(?:Node|Layer 2|Service|Pod|Secret|Lease|Released IP)\b)[A-Z][a-z]*\b/
+
+test('log messages start with a lower-case letter or a name, and end without a full stop', () => {
+  const findMisformatted = (source: string) =>
+    [...source.matchAll(LOG_CALL)]
+      .map(([, , text = '']) => text)
+      .filter((text) => CAPITALIZED_WORD.test(text) || /[.!]$/.test(text))
+  assert.deepEqual(findMisformatted("log.info('Started'); log.warn(`lost a peer.`); log.info('BGP is up')"), [
+    'Started',
+    'lost a peer.',
+  ])
+
+  const problems = findViolations((_, source) => findMisformatted(source), isChecked)
+
+  assert.deepEqual(problems, [])
+})
