@@ -197,11 +197,13 @@ for (const passive of [false, true]) {
       const random = createSeededRandom(seed)
       const env = new FsmEnvironment()
       let session = createInitialBgpSession({ ...config, passive }, seed % 2 === 0)
+
       for (let count = 0; count < 200; count++) {
         const event = generateEvent(env, random)
         applyEventToEnvironment(env, event)
         const [next, actions] = stepBgpSession(session, event)
         for (const action of actions) env.execute(action)
+
         const responses = actions.filter(({ type }) => type === 'adopt' || type === 'refuse')
         assert.equal(responses.length, event.type === 'accepted' ? 1 : 0)
         session = next
@@ -209,10 +211,12 @@ for (const passive of [false, true]) {
         if (session.state === 'Established' && event.type === 'expired' && event.timer === 'stable') {
           env.armed.add('stable')
         }
+
         assertInvariants(session, env)
         reached.add(`${session.state}${session.colliding === null ? '' : ' and another'}`)
       }
     }
+
     const all = ['Idle', 'Active', 'OpenSent', 'OpenConfirm', 'Established', ...(passive ? [] : ['Connect'])]
     const two = ['OpenSent and another', 'OpenConfirm and another', 'Established and another']
     assert.deepEqual([...reached].toSorted(), [...all, ...two].toSorted())

@@ -307,14 +307,17 @@ test('property: Controller lets two namespaces share an address only by consent,
   const property = fc.asyncProperty(fc.array(RANDOM_STEP, { minLength: 6, maxLength: 14 }), async (steps) => {
     const cluster = createCluster()
     await cluster.start(COMPATIBILITY_MODES)
+
     // Port 0 stands for a deletion.
     for (const { key, ...rest } of steps) await (rest.port === 0 ? cluster.delete(key) : apply(cluster, key, rest))
+
     const latest = [...new Map(steps.map((step) => [step.key, step])).values()]
     const read = () => latest.map(({ key }) => cluster.readAddress(key))
     const before = read()
     await cluster.start(COMPATIBILITY_MODES)
     await cluster.stop()
     assert.deepEqual(read(), before)
+
     const holders = latest.filter((_, at) => before[at] !== '')
     for (const { key, annotations: mine, port } of holders) {
       const others = holders.filter(
@@ -329,5 +332,6 @@ test('property: Controller lets two namespaces share an address only by consent,
       }
     }
   })
+
   await fc.assert(property, { numRuns: 60 })
 })

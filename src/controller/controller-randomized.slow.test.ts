@@ -155,19 +155,23 @@ test(`Controller converges so that a new leader has nothing to write (${RUNS} ra
   for (let seed = SEED; seed < SEED + RUNS; seed++) {
     const history = new History(seed)
     const leader = await history.startLeader()
+
     for (let step = 0; step < STEPS; step++) {
       history.step()
       await history.waitRandomTicks(8)
     }
     history.api.delete('IPAddressPool', 'metallb-system', 'z')
     await waitUntilIdle(leader)
+
     const before = history.readAssignments()
     const known = history.normalizeReasons(before)
     assignedCount += [...before.values()].filter((text) => !text.startsWith(' ')).length
     const writes = history.api.statusWrites.length
+
     leader.kill()
     const next = await history.startLeader()
     await waitUntilIdle(next)
+
     const after = history.readAssignments()
     assert.deepEqual(history.normalizeReasons(after), known, `seed ${seed}`)
     const hasConflictReason = (name: string) => [before, after].some((one) => CONFLICT_REASONS.has(one.get(name) ?? ''))
@@ -175,7 +179,9 @@ test(`Controller converges so that a new leader has nothing to write (${RUNS} ra
       return kind === 'Service' && !hasConflictReason(name)
     })
     assert.deepEqual(newWrites, [], `seed ${seed}`)
+
     await next.controller.stop()
   }
+
   assert.ok(assignedCount > RUNS, 'too few Services got an address')
 })

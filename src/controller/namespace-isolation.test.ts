@@ -165,12 +165,14 @@ const EXPECTED_REASONS = [
 test("Controller never leaks a string of another namespace into a tenant's events, conditions or annotations", async () => {
   const seen = new Set<string>()
   const histories = fc.array(steps, { minLength: 20, maxLength: 30 })
+
   for (const { pools, numRuns } of [
     { pools: [OPEN_POOL, ...CLOSED_POOLS], numRuns: 60 },
     { pools: CLOSED_POOLS, numRuns: 10 },
   ] as const) {
     const property = fc.asyncProperty(histories, async (history) => {
       const api = await runHistory(pools, history)
+
       const writes = [...api.eventWrites, ...api.statusWrites].filter(({ object }) => object.namespace === TENANT)
       for (const write of writes) {
         assert.ok(!JSON.stringify(write).includes(MARK), JSON.stringify(write))
@@ -180,6 +182,7 @@ test("Controller never leaks a string of another namespace into a tenant's event
     })
     await fc.assert(property, { numRuns, seed: 1, endOnFailure: true })
   }
+
   assert.deepEqual(
     EXPECTED_REASONS.filter((reason) => !seen.has(convertCodeToApiReason(reason))),
     [],

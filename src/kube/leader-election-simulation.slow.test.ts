@@ -179,6 +179,7 @@ test('leader election never has two leaders and always recovers one, in 500 rand
         `seed ${seed}: ${simulation.listLeaders().join()} at ${simulation.nowMs} ms`,
       )
     for (let count = 0; count < 3; count++) addReplica()
+
     for (let times = 0; times < 12; times++) {
       simulation.runUntil(simulation.nowMs + roll(15_000), check)
       const replica = simulation.replicas[roll(simulation.replicas.length)]
@@ -192,6 +193,7 @@ test('leader election never has two leaders and always recovers one, in 500 rand
         addReplica()
       }
     }
+
     simulation.isApiReliable = true
     simulation.runUntil(simulation.nowMs + 60_000, check)
     const times = Array.from({ length: 40 }, () => {
@@ -219,12 +221,15 @@ test('leader election with a Lease of 4 s fails over within 4.5 s of a crash and
       }
       return simulation.nowMs - sinceMs
     }
+
     runUntilLeader()
     simulation.runUntil(simulation.nowMs + roll(20_000), check)
     const findLeader = () => simulation.replicas.find((replica) => replica.holdsLease())
+
     findLeader()?.kill()
     const afterKillMs = runUntilLeader()
     assert.ok(afterKillMs <= MAX_TAKEOVER_MS, `seed ${seed}: ${afterKillMs} ms after a kill`)
+
     simulation.runUntil(simulation.nowMs + 3000, check)
     findLeader()?.stop()
     const afterStopMs = runUntilLeader()

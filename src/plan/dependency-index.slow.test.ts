@@ -190,6 +190,7 @@ for (const [name, query] of Object.entries(QUERIES)) {
     const [names, varyingNodes] =
       name === 'forwarding' ? [buildNodeNames(78), buildNodeNames(13)] : [buildNodeNames(23), buildNodeNames(6)]
     const services = buildServices(names, 18)
+
     for (const group of STATE_GROUPS) {
       const property = fc.property(fc.noBias(generateHistories(names, varyingNodes, group)), (history) => {
         const { first, steps, preferred, selected, isRouted } = history
@@ -202,6 +203,7 @@ for (const [name, query] of Object.entries(QUERIES)) {
           nodes: names.map((one) => buildNode(one)),
           ...ads,
         })
+
         const states = new Map<string, MemberState>(names.map((one) => [one, group[0]]))
         for (const step of [first, ...steps]) {
           for (const [one, state] of step) states.set(one, state)
@@ -209,6 +211,7 @@ for (const [name, query] of Object.entries(QUERIES)) {
           assert.deepEqual(results, planFromScratch())
         }
       })
+
       fc.assert(property, { numRuns: name === 'layer2' ? 20 : name === 'forwarding' ? 3 : 6 })
     }
   })

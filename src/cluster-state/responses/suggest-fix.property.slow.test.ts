@@ -68,6 +68,7 @@ test('findFix keeps every restriction, and the requested pool', async () => {
       externalTrafficPolicy,
     }
     const existing = advertisements.map((fields, index) => buildL2Advertisement(`ad-${index}`, fields))
+
     const fix = await findFixForWeb([
       buildPoolObject('private', ['192.0.2.0/28'], pool),
       buildPoolObject('public', ['198.51.100.0/28']),
@@ -76,6 +77,7 @@ test('findFix keeps every restriction, and the requested pool', async () => {
       ...existing,
       buildCoreObject('Service', 'web', { spec }, { namespace: 'shop', labels: { app: 'web' }, annotations }),
     ])
+
     for (const edit of fix?.edits ?? []) {
       editedKinds.add(`${'isNew' in edit ? 'new ' : ''}${edit.object.kind}`)
       const before = 'isNew' in edit ? existing : [edit.object]
@@ -86,6 +88,7 @@ test('findFix keeps every restriction, and the requested pool', async () => {
       assert.match(fix.outcome.service.ingress[0]?.ip ?? '', /^192\.0\.2\./)
     }
   })
+
   await fc.assert(property, { numRuns: 150, seed: 1 })
   assert.deepEqual([...editedKinds].toSorted(), ['L2Advertisement', 'new L2Advertisement'])
 })

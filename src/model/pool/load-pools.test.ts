@@ -153,6 +153,7 @@ test('loadConfig masks the host bits of a CIDR and warns with the resulting rang
   const { model, problems } = loadTestConfig(
     buildPoolObject('a', ['192.0.2.192/28', '192.0.2.72/29', '192.0.2.10/30', '2001:db8::1/127']),
   )
+
   assert.deepEqual(
     problems.map(({ severity, code, field, message }) => [severity, code, field, message]),
     [

@@ -25,6 +25,7 @@ test('parseGlobalServiceStatus never throws on arbitrary input', () => {
       fc.dictionary(key, tie('any')),
     ),
   })).any
+
   const property = fc.property(fc.dictionary(key, value), (status) => {
     const parsed = parseGlobalServiceStatus({ cluster: 'b', ...status })
     if (parsed) {
@@ -34,5 +35,6 @@ test('parseGlobalServiceStatus never throws on arbitrary input', () => {
       )
     }
   })
+
   fc.assert(property, { numRuns: 1000 })
 })
