@@ -26,7 +26,7 @@ const CASES: readonly Readonly<{ name: string; events: readonly unknown[]; messa
   {
     name: 'recognizes the DaemonSet name of the Helm chart',
     events: [buildEvent('metallb-speaker', SECURITY)],
-    message: /^Pod Security forbids the speakers/,
+    message: /^Pod Security forbids the speakers, so no address is announced\. Run: /,
   },
   {
     name: 'quotes the Kubernetes message for any other failure',

@@ -215,7 +215,13 @@ const CASES: readonly Case[] = [
     name: 'reports an expiring externally managed webhook certificate',
     objects: HEALTHY,
     fields: { certificate: { endMs: NOW_MS + 5 * DAY_MS, secret: '' } },
-    expected: [['certificateExpires', '', /expires at 2026-01-06 .* Renew the files in --cert-dir\.$/]],
+    expected: [
+      [
+        'certificateExpires',
+        '',
+        /^The webhook certificate expires at 2026-01-06 .*, and has not been renewed\. Renew the files in --cert-dir\.$/,
+      ],
+    ],
   },
   {
     name: 'reports a pool that contains Node addresses',

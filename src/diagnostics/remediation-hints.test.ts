@@ -48,3 +48,10 @@ test('the advice for a crashing image from localhost does not ask for a registry
     assert.doesNotMatch(message, /registry/)
   }
 })
+
+test('the advice for a node that is not ready says what to check', () => {
+  assert.equal(
+    checkNodeStatus({ ...NODE, ready: false })?.message,
+    "Kubernetes has lost contact with node-1. Check the node's power, its network cable and its kubelet.",
+  )
+})

@@ -56,7 +56,8 @@ const CASES: readonly Readonly<{
       cluster.setLeader()
       putDeployment(cluster, 'tenant')
     },
-    expected: /not installed in context "test": namespace metallb-system has no controller/,
+    expected:
+      /: metallb-ts is not installed in context "test": namespace metallb-system has no controller\. Check --context, or name another namespace with --metallb-namespace$/,
   },
   { name: 'accepts an active Lease as evidence', setUp: (cluster) => cluster.setLeader(), expected: 'metallb-system' },
   {
@@ -135,7 +136,8 @@ for (const { strategy, isInProgress } of [
     putDeployment(cluster, 'metallb-system', { 'app.kubernetes.io/name': 'metallb' })
     const metadata = { namespace: 'metallb-system', name: 'speaker', annotations: { [REVERT_ANNOTATION]: '{}' } }
     cluster.api.put(DAEMON_SETS, { metadata, spec: { updateStrategy: { type: strategy } } })
-    const inProgress = /a revert to MetalLB is in progress/
+    const inProgress =
+      /: a revert to MetalLB is in progress in namespace metallb-system, so no controller of metallb-ts runs\. If revert-to-metallb has stopped, run it again with the same arguments$/
     await assert.rejects(findMetallbNamespace(cluster, clock), isInProgress ? inProgress : /runs MetalLB itself/)
     await assert.rejects(requireLeader(cluster, clock), isInProgress ? inProgress : /no controller is the leader/)
   })

@@ -93,6 +93,10 @@ test('buildTenantExplanation reports no problem for a Service that is announced 
   )
   assert.equal(isUnhealthy, false)
   assert.ok(steps.every(({ facts }) => facts.every(({ ok }) => ok !== false)))
+  assert.partialDeepStrictEqual(
+    steps.flatMap(({ facts }) => facts),
+    [{ text: 'the Service asks to be announced even without a ready endpoint (kube-proxy then rejects connections)' }],
+  )
 })
 
 function createContext(): FakeCommandContext {

@@ -145,7 +145,12 @@ const UNCHANGED_CASES: readonly UnchangedCase[] = [
     status: 0,
     output: /Namespace metallb-system\n\nThis was a dry/,
   },
-  { name: 'without confirmation', options: { isConfirmed: false }, status: 1, output: /add --yes/ },
+  {
+    name: 'without confirmation',
+    options: { isConfirmed: false },
+    status: 1,
+    output: /Nothing was changed\. To accept the above, add --yes\.$/m,
+  },
   {
     name: 'while the Helm release exists',
     arrange: (api) => {
@@ -153,7 +158,8 @@ const UNCHANGED_CASES: readonly UnchangedCase[] = [
       api.put(DAEMON_SETS, { metadata: { namespace, name: 'lb-speaker', labels: OUR_LABELS, annotations } })
     },
     status: 2,
-    output: /First run "helm uninstall lb -n metallb-system"/,
+    output:
+      /^error: nothing was changed, because metallb-ts is still installed \(metallb-system\/lb-speaker\)\. First run "helm uninstall lb -n metallb-system"$/m,
   },
   {
     name: "while a tenant's workload has our labels, without repeating its annotations",
@@ -179,7 +185,8 @@ const UNCHANGED_CASES: readonly UnchangedCase[] = [
     arrange: (api) =>
       api.put(DEPLOYMENTS, { metadata: { namespace: 'lb', name: 'x', labels: { 'helm.sh/chart': 'metallb-0.15.2' } } }),
     status: 2,
-    output: /lb\/x belongs to MetalLB itself/,
+    output:
+      /^error: nothing was changed, because lb\/x belongs to MetalLB itself, which needs the CRDs and the addresses of the Services$/m,
   },
   {
     name: 'while MetalLB is installed as a subchart with an alias',
@@ -246,7 +253,10 @@ test("uninstall keeps a namespace that contains a user's object, and removes its
   const { context, api, run } = setUp()
   api.put(SECRETS, { metadata: { namespace, name: 'router-password' } })
   assert.equal(await run(), 0)
-  assert.match(context.stdout, /The namespace metallb-system stays, because it also contains Secret router-password/)
+  assert.match(
+    context.stdout,
+    /^The namespace metallb-system stays, because it also contains Secret router-password\. To delete it anyway, run "kubectl delete namespace metallb-system"\.$/m,
+  )
   assert.deepEqual([api.list(NAMESPACES).length, api.list(SECRETS).length], [1, 1])
 })
 

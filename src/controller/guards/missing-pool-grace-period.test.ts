@@ -38,10 +38,11 @@ async function createFixture(...objects: readonly KubeObject[]) {
   const client = api.createClient()
   const clock = new SimClock()
   const crdState: { reason: string | null } = { reason: null }
+  const warnings: string[] = []
   const controller = new Controller({
     source: client,
     sink: client,
-    log: createLog('none'),
+    log: createLog('warn', (line) => warnings.push(getNestedString(JSON.parse(line), 'msg'))),
     clock,
     namespace: 'metallb-system',
     classes: [],
@@ -61,7 +62,7 @@ async function createFixture(...objects: readonly KubeObject[]) {
     const services = [...api.objects.values()].filter(({ kind }) => kind === 'Service')
     return services.map((object) => `${object.metadata.name} ${parseServiceStatus(object).ips.join()}`).join(', ')
   }
-  return { api, controller, crdState, after }
+  return { api, controller, crdState, warnings, after }
 }
 
 test('the controller keeps the addresses of all Services indefinitely while no pool exists at all', async () => {
@@ -322,4 +323,17 @@ test('Controller moves a Service at once that gives up its sharing key, or never
   await edit('b', { key: '' })
   await edit('d', { key: 'other' })
   assert.equal(await after(0), 'a 192.0.2.7, b 192.0.2.1, c 192.0.2.7, d 192.0.2.2')
+})
+
+test('the controller logs how many Services have an address outside all pools', async () => {
+  const { warnings, after } = await createFixture(
+    buildAssignedService('web', '192.0.2.1'),
+    buildAssignedService('db', '198.51.100.1'),
+  )
+
+  await after(0)
+
+  assert.deepEqual(warnings, [
+    '2 Services have addresses outside all pools; they keep them until the pools have been stable for 10 s',
+  ])
 })

@@ -147,7 +147,7 @@ const CASES: Readonly<{ name: string; items: readonly object[]; port: object; ex
     name: 'Pod check reports that no Pod matches the selector',
     items: [],
     port: {},
-    expected: /^false No Pod in namespace shop has the labels app=web/,
+    expected: /^false No Pod in namespace shop has the labels app=web\. Start such a Pod, .* spec\.selector\.$/,
   },
   {
     name: 'Pod check reports an image pull error',

@@ -17,3 +17,14 @@ test("ensureBootstrapSecrets gives the memberlist key no owner, even with MetalL
   ensureBootstrapSecrets(flags, [], deps, new AbortController().signal)
   assert.deepEqual(getNestedField(await created.promise, 'metadata'), { name: 'memberlist', namespace: 'lb' })
 })
+
+test('ensureBootstrapSecrets logs each Secret that it has created', async () => {
+  const logged = Promise.withResolvers<string>()
+  const api = { request: async () => ({ items: [], metadata: {} }) }
+  const deps = { api, namespace: 'lb', log: createLog('info', logged.resolve) }
+
+  ensureBootstrapSecrets({ 'ml-secret-name': 'memberlist' }, [], deps, new AbortController().signal)
+
+  const line: unknown = JSON.parse(await logged.promise)
+  assert.partialDeepStrictEqual(line, { msg: 'created the memberlist Secret', object: 'Secret/lb/memberlist' })
+})

@@ -18,7 +18,7 @@ const PLURALS: Readonly<Record<string, string>> = { BFDProfile: 'bfdprofiles', S
  * Creates the authenticated webhook route for a cluster with these objects. `requests` records the resources that it
  * lists.
  */
-function createRoute(objects: readonly KubeObject[], requests: string[] = []) {
+function createRoute(objects: readonly KubeObject[], requests: string[] = [], log = createLog('none')) {
   const api = {
     async request({ path }: Readonly<{ path: string }>) {
       const plural = path.split('/').at(-1) ?? ''
@@ -31,7 +31,7 @@ function createRoute(objects: readonly KubeObject[], requests: string[] = []) {
   const route = createWebhookRoute('/secret', true, {
     api,
     namespace: NAMESPACE,
-    log: createLog('none'),
+    log,
     getImpactWarnings: () => [],
   })
   assert.ok(route.review === 'admission')
@@ -107,3 +107,17 @@ for (const { name, objects, object, code, lastRequest } of REFERENCE_CASES) {
     assert.equal(requests.at(-1), lastRequest)
   })
 }
+
+test('the webhook logs an admitted BGP object, because users search for that line', async () => {
+  const lines: unknown[] = []
+  const route = createRoute(
+    [],
+    [],
+    createLog('info', (line) => lines.push(JSON.parse(line))),
+  )
+
+  const request = { uid: '1', operation: 'CREATE', object: buildPeerObject('p'), oldObject: null } as const
+  await route.decide(request, async (work) => work())
+
+  assert.partialDeepStrictEqual(lines, [{ msg: 'bgp object admitted', object: `BGPPeer/${NAMESPACE}/p` }])
+})

@@ -120,7 +120,10 @@ test('findLeftovers patches at most 50 Services at once, starting with those tha
   )
   assert.equal(finding?.concerns?.length, 200)
   assert.match(finding.fix, /service s199( s\d+){49} -p/)
-  assert.match(finding.message, /is blocking a deletion/)
+  assert.equal(
+    finding.message,
+    'The Service still has the finalizer service.kubernetes.io/load-balancer-cleanup of another load balancer. The finalizer is blocking a deletion. Turn that load balancer off, and then remove the finalizer.',
+  )
 })
 
 test('doctor lets a leftover be acknowledged on its pool', () => {

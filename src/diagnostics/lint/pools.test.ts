@@ -1,8 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
 import {
   buildClusterNetwork,
   DEFAULT_CHECK_OPTIONS,
   runWarningCases,
+  toLoadedManifests,
   type WarningCase,
 } from '../../../test/framework/builders/check/warning-fixture.ts'
 import {
@@ -184,3 +187,12 @@ const ADVERTISED: readonly WarningCase[] = [
   },
 ]
 runWarningCases(collectProblems, ['unadvertisedPool'], { cases: ADVERTISED })
+
+test('the warning about a pool without an advertisement names both remedies', () => {
+  const problems = collectProblems(toLoadedManifests([buildPoolObject('a', ['192.0.2.0/24'])]), DEFAULT_CHECK_OPTIONS)
+
+  assert.equal(
+    problems.find(({ code }) => code === 'unadvertisedPool')?.message,
+    'Nothing advertises pool a, so its addresses are unreachable. Add an L2Advertisement or a BGPAdvertisement for the pool. If another program advertises the addresses, give the pool the annotation "metallb.io/acknowledged-warnings: unadvertisedPool".',
+  )
+})

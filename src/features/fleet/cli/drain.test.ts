@@ -93,6 +93,7 @@ test('fleet undrain removes the drain annotation', async () => {
     context.cluster.api.writes.map(({ body }) => body),
     [{ metadata: { annotations: { [DRAIN_ANNOTATION]: null } } }],
   )
+  assert.equal(context.stdout, 'Cluster a is no longer drained\n')
 })
 
 test('fleet drain does not report success when run again while its drain leaves a GlobalService without a serving cluster', async () => {

@@ -58,7 +58,8 @@ type ErrorCase = Readonly<{
   name: string
   prepare?(fleet: Fleet): void
   options?: Partial<FleetJoinOptions>
-  expected: RegExp
+  /** The whole error message, or a pattern for a part of it. */
+  expected: string | RegExp
 }>
 
 const listWrites = (verb: string) =>
@@ -78,8 +79,16 @@ test('fleet join writes the missing Secrets into the namespace of each installat
 })
 
 const COMMON_ERROR_CASES: readonly ErrorCase[] = [
-  { name: '--with omits a cluster', options: { with: ['a'] }, expected: /cluster a also reads cluster "b"/ },
-  { name: 'the context is of another cluster', prepare: ({ install }) => install('c', 'd'), expected: /d, not c/ },
+  {
+    name: '--with omits a cluster',
+    options: { with: ['a'] },
+    expected: 'cluster a also reads cluster "b"; add its context to --with, or skip it with --force',
+  },
+  {
+    name: 'the context is of another cluster',
+    prepare: ({ install }) => install('c', 'd'),
+    expected: 'context c belongs to cluster d, not c; select the context of c with --context',
+  },
   {
     name: 'a cluster is unreachable',
     prepare: ({ getApi }) => void getApi('b').fail({}, 'timeout'),
@@ -88,15 +97,38 @@ const COMMON_ERROR_CASES: readonly ErrorCase[] = [
   {
     name: 'a cluster claims the name of another',
     prepare: ({ install }) => install('b', 'a'),
-    expected: /contexts a and b both belong to a cluster named a/,
+    expected: 'contexts a and b both belong to a cluster named a; each cluster needs its own name',
   },
-  { name: 'a cluster has an invalid name', prepare: ({ install }) => install('b', '../b'), expected: /is invalid/ },
+  {
+    name: 'a cluster has an invalid name',
+    prepare: ({ install }) => install('b', '../b'),
+    expected:
+      "cannot use context b, so nothing was changed: METALLB_CLUSTER in the fleet controller's Deployment is invalid: expected one cluster name. It may have been forged, so inspect it before you continue",
+  },
+  {
+    name: 'a cluster has no name',
+    prepare: ({ install }) => install('b', ''),
+    expected:
+      'cannot use context b, so nothing was changed: namespace lb has no fleet controller with a cluster name; install it with the chart values fleet.enabled and fleet.cluster',
+  },
 ]
 const JOIN_ERROR_CASES: readonly ErrorCase[] = [
   {
     name: 'the last cluster has a forged token',
     prepare: ({ putSecret }) => putSecret('c', { name: 'metallb-fleet-reader' }, { token: encode('x"\n---') }),
-    expected: /cluster c: the token in the Secret metallb-fleet-reader is invalid/,
+    expected:
+      'cluster c: the token in the Secret metallb-fleet-reader is invalid: expected only letters, digits, ".", "_" and "-". It may have been forged, so inspect it before you continue',
+  },
+  {
+    name: 'a token is still missing',
+    prepare: ({ putSecret }) => putSecret('c', { name: 'metallb-fleet-reader' }),
+    expected: 'cluster c: Kubernetes has not put a token into the Secret metallb-fleet-reader yet; try again',
+  },
+  {
+    name: 'an API server has a loopback address',
+    prepare: ({ context }) => Object.assign(context.getCluster('c'), { server: 'https://127.0.0.1:6443' }),
+    expected:
+      'cluster c: other clusters cannot reach https://127.0.0.1:6443, the address in your kubeconfig; pass --server c=https://ADDRESS:6443',
   },
   {
     name: 'a DNS server address is forged',
@@ -112,7 +144,8 @@ const JOIN_ERROR_CASES: readonly ErrorCase[] = [
   {
     name: 'it would replace the credentials of another API server',
     prepare: ({ putCredentials }) => putCredentials('b', 'c', 'https://other.example'),
-    expected: /cluster b already reads a cluster named c, but not at https:\/\/c\.example:6443/,
+    expected:
+      'cluster b already reads a cluster named c, but not at https://c.example:6443. Give each cluster its own name, or pass the address with --server c=URL. If the address has changed, add --force',
   },
   {
     name: 'it would replace an unrelated Secret',
@@ -129,7 +162,8 @@ const LEAVE_ERROR_CASES: readonly ErrorCase[] = [
   {
     name: 'the cluster has GlobalServices',
     prepare: ({ getApi }) => getApi('c').put(GLOBAL_SERVICES, buildGlobalService('c')),
-    expected: /delete them there first: d\/shop\n$/,
+    expected:
+      'cluster c would serve its GlobalServices without regard to the other clusters; delete them there first: d/shop',
   },
   {
     name: 'the cluster has a DNS server',
@@ -145,7 +179,8 @@ for (const command of ['join', 'leave'] as const) {
       fleet.putCredentials('a', 'c')
       prepare?.(fleet)
       assert.deepEqual([await fleet[command](options), fleet.written], [2, []])
-      assert.match(fleet.context.stderr, expected)
+      if (typeof expected === 'string') assert.equal(fleet.context.stderr, `error: ${expected}\n`)
+      else assert.match(fleet.context.stderr, expected)
     })
   }
   for (const dryRun of ['client', 'server'] as const) {
@@ -163,6 +198,16 @@ test('fleet join does not count the report of a cluster without a leading fleet 
   context.getCluster('b').stopLeader(FLEET_CONTROLLER_LEASE)
   assert.equal(await join(), 1)
   assert.match(context.stdout, /The Secrets are in place, but it is unknown what cluster b reads: no fleet controller/)
+})
+
+test('fleet join says which cluster cannot read another, and why', async () => {
+  const { context, join } = createFleet()
+  const unreachable = { ...buildReachableCluster('c'), isReachable: false, problem: 'no route' }
+  const clusters = [buildReachableCluster('a'), buildReachableCluster('b'), unreachable]
+  putFleetReport(context.getCluster('b'), context.clock.wallMs(), { clusters })
+
+  assert.equal(await join(), 1)
+  assert.match(context.stdout, /^The Secrets are in place, but cluster b does not read c: no route$/m)
 })
 
 test('fleet join says how to finish or undo it when interrupted', async () => {

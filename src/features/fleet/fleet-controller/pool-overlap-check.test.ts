@@ -45,3 +45,14 @@ test('PoolOverlapChecker rewrites its result after regaining leadership, unless 
   compare()
   assert.equal(writes.length, 2)
 })
+
+test('PoolOverlapChecker names the range, the pool and the cluster of an overlap', () => {
+  const { checker } = createFixture()
+
+  checker.checkOverlaps([buildPool(['192.0.2.0/24'])], new Map([['b', [buildPool(['192.0.2.0/25'])]]]))
+
+  assert.equal(
+    checker.problems[0]?.message,
+    'The range "192.0.2.0/24" overlaps "192.0.2.0/25" of pool lan in cluster b. Give each cluster its own range. If the clusters share the range on purpose, set the annotation fleet.metallb.io/shared: "true" on all of these pools.',
+  )
+})

@@ -79,3 +79,14 @@ test('updateClusterLiveness measures clock skew only from a newly observed renew
   assert.equal(old.clockSkewMs, 0)
   assert.equal(updateClusterLiveness(old, buildRenewal('1970-01-01T01:00:00Z', 100_000), 0).clockSkewMs, 3_500_000)
 })
+
+test('explainClusterNotAlive says why the reads of an unreachable cluster fail', () => {
+  const failure = { ok: false, isDenied: false, reason: 'connection refused' } as const
+  const afterOneFailure = updateClusterLiveness(createClusterLiveness(0), failure, 0)
+  const afterTwoFailures = updateClusterLiveness(afterOneFailure, failure, 1000)
+
+  assert.deepEqual(explainClusterNotAlive('b', afterTwoFailures, 1000), {
+    code: 'clusterUnreachable',
+    message: 'Cluster b cannot be reached: connection refused',
+  })
+})

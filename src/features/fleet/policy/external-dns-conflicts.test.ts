@@ -38,7 +38,8 @@ const ANNOTATIONS: readonly Readonly<{
     name: 'reports an annotation that duplicates a hostname',
     prefix: NEW,
     annotations: { [`${NEW}hostname`]: 'www.example.com, Shop.example.com.' },
-    expected: /^Annotation external-dns\.k/,
+    expected:
+      /^Annotation external-dns\.kubernetes\.io\/hostname of Service default\/shop also lists the hostname shop\.example\.com, so ExternalDNS in each cluster publishes different addresses for it\. Remove the annotation\.$/,
   },
   {
     name: 'reports a duplicate hostname under the legacy prefix if ExternalDNS reads that prefix',
@@ -56,7 +57,8 @@ const ANNOTATIONS: readonly Readonly<{
     name: 'reports a hostname that is lost because ExternalDNS ignores the legacy prefix',
     prefix: NEW,
     annotations: { [`${OLD}hostname`]: 'www.example.com' },
-    expected: /ignores external-dns\.alpha.+ www\.example/,
+    expected:
+      /^ExternalDNS reads the annotation external-dns\.kubernetes\.io\/hostname and ignores external-dns\.alpha\.kubernetes\.io\/hostname of Service default\/shop, so the hostname www\.example\.com is not published\. Add it to spec\.hostnames, and remove the annotation\.$/,
   },
   {
     name: 'reports a hostname that is lost because an old ExternalDNS ignores the new prefix',

@@ -39,3 +39,13 @@ for (const { name, replies, expected } of [
     assert.match(JSON.stringify(classifyProbeReplies(all, { port: 7946, getSpeakerState: () => 'native' })), expected)
   })
 }
+
+test('classifyProbeReplies names an external host that answers for the address', () => {
+  const replies = { ...NO_REPLY, interfaces: 'all', externalHosts: ['02:00:00:00:00:09'] } as const
+
+  assert.deepEqual(classifyProbeReplies(replies, { port: 7946, getSpeakerState: () => 'native' }), {
+    code: 'addressConflict',
+    message:
+      'Host 02:00:00:00:00:09 answers for the address on interface eth0 of b. To end the conflict, take the address out of the pool, and give the Service another one.',
+  })
+})

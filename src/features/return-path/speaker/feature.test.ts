@@ -169,6 +169,10 @@ test('ReturnPath keeps redirecting after three lost probes, warns once after fou
   answers.eth1 = []
   await clock.advance(20_000)
   assert.deepEqual([describeRoute(), listCodes(), warnings.length], ['off', ['gatewayUnreachable'], 1])
+  assert.equal(
+    warnings[0],
+    'Gateway 192.0.2.1 of pool dmz does not answer ARP on eth1. Replies follow the routing table, so a stateful firewall may drop them. Check the router, the VLAN and spec.gateways.',
+  )
   assert.match(await metrics.render(), /^metallb_gateway_up\{gateway="192\.0\.2\.1"\} 0$/m)
   answers.eth1 = [ROUTER_MAC]
   await clock.advance(3000)

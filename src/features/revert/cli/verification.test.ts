@@ -49,7 +49,11 @@ for (const { name, change = {}, version = '0.16.1', expected } of [
     change: { speakers: [{ ...NEW, isUpdated: false }] },
     expected: /is not ready/,
   },
-  { name: 'waits for readiness', change: { speakers: [{ ...NEW, isReady: false }] }, expected: /is not ready/ },
+  {
+    name: 'waits for readiness',
+    change: { speakers: [{ ...NEW, isReady: false }] },
+    expected: /"MetalLB's speaker is not ready"/,
+  },
   {
     name: "ignores the previous Pod's ConfigurationState",
     change: { configurationStates: [buildState('speaker-n1', 'old', { result: 'Valid' })] },
