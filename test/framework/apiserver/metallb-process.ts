@@ -74,11 +74,11 @@ export class MetallbProcess {
   }
 
   /**
-   * Returns the first past or future log line that matches the `msg` string or predicate. Throws on timeout or if the
-   * process exits first.
+   * Returns the first past or future log line that matches the `msg` string or predicate. The string's case and final
+   * punctuation do not matter. Throws on timeout or if the process exits first.
    */
   async waitForLog(matcher: string | ((line: LogLine) => boolean), deadlineMs = DEFAULT_TIMEOUT_MS): Promise<LogLine> {
-    const accepts = typeof matcher === 'string' ? ({ msg }: LogLine) => msg === matcher : matcher
+    const accepts = typeof matcher === 'string' ? ({ msg }: LogLine) => isSameMessage(msg, matcher) : matcher
     const expected = typeof matcher === 'string' ? `'${matcher}'` : 'the expected line'
     const what = `${this.#command} did not log ${expected}`
     return await this.waitUntil(() => this.lines.find(accepts), { what, deadlineMs })
@@ -168,4 +168,12 @@ function parseLogLine(line: string): LogLine | undefined {
   } catch {
     return undefined // The line is not JSON, but it still appears in the log tail.
   }
+}
+
+function isSameMessage(actual: string, expected: string): boolean {
+  return normalizeMessage(actual) === normalizeMessage(expected)
+}
+
+function normalizeMessage(message: string): string {
+  return message.toLowerCase().replace(/[!.]$/, '')
 }

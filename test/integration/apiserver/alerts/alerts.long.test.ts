@@ -6,6 +6,7 @@
 import '../../../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { mention } from '../../../framework/mention.ts'
 import { SLOW_POLLING, waitUntil } from '../../../framework/netns/poll.ts'
 import type { Prometheus } from '../../../framework/netns/prometheus.ts'
 import { testAlertRules, toInputSeries } from '../../../framework/netns/promtool.ts'
@@ -78,13 +79,19 @@ async function assertLiveAlert(fixture: AlertsFixture): Promise<void> {
   const { prometheus, routers } = fixture
   await waitForFiringAlerts(prometheus, 0)
   const startS = Date.now() / 1000
+
   await routers.stopRouter('router-2')
   await waitForFiringAlerts(prometheus, 3)
-  const summaries = (await prometheus.listAlerts()).map(({ annotations }) => annotations['summary'])
-  assert.deepEqual(
-    new Set(summaries),
-    new Set(NODE_NAMES.map((node) => `speaker-${node} has no BGP session with ${routers.getAddress('router-2')}:179`)),
-  )
+  const summaries = new Set((await prometheus.listAlerts()).map(({ annotations }) => String(annotations['summary'])))
+  assert.equal(summaries.size, NODE_NAMES.length)
+  for (const node of NODE_NAMES) {
+    const expected = mention(`speaker-${node}`, 'no BGP session', `${routers.getAddress('router-2')}:179`)
+    assert.ok(
+      summaries.values().some((summary) => expected.test(summary)),
+      [...summaries].join('\n'),
+    )
+  }
+
   await fixture.startRouter('router-2')
   await waitForFiringAlerts(prometheus, 0)
   assert.ok(

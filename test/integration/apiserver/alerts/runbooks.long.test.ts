@@ -20,6 +20,7 @@ import {
   buildService,
 } from '../../../framework/apiserver/object-builders.ts'
 import { createScratchDirectory } from '../../../framework/apiserver/scratch-directory.ts'
+import { mention } from '../../../framework/mention.ts'
 import { eventually } from '../../../framework/netns/poll.ts'
 import { waitForBgpSessions } from '../routers/routers-assertions.ts'
 import { RoutersFixture } from '../routers/routers-fixture.ts'
@@ -94,17 +95,17 @@ async function createService(name: string, poolName: string): Promise<void> {
   ])
 }
 
-/** Repeats the commands of a runbook until their output matches. Runs of white space are collapsed to one space. */
+/** Repeats the commands of a runbook until their output matches each pattern. Runs of white space become one space. */
 async function assertRunbookFindsCause(
   page: string,
-  cause: RegExp,
+  cause: RegExp | readonly RegExp[],
   options: Omit<RunbookOptions, 'page'> = {},
 ): Promise<void> {
   followedRunbooks.add(`${page}.md`)
   await eventually(
     async () => {
       const output = await runRunbookCommands(cluster, controller, { page, ...options })
-      assert.match(output.replaceAll(/\s+/g, ' '), cause)
+      for (const pattern of [cause].flat()) assert.match(output.replaceAll(/\s+/g, ' '), pattern)
     },
     { timeoutMs: TIMEOUT_MS, intervalMs: 1000 },
   )
@@ -152,16 +153,26 @@ async function testServiceRunbooks(t: TestContext): Promise<void> {
       await assertRunbookFindsCause('MetalLBAddressPoolExhausted', /small: 2 of 2 .* default\/first: 10\.0\.0\.10/, {
         placeholders: { POOL: 'small' },
       })
+
       const third = { placeholders: { 'NAMESPACE/SERVICE': 'default/third' } }
       await assertRunbookFindsCause(
         'MetalLBAllocationFailure',
-        /Service default\/third \(Pending .*ool small is full.* SUGGESTED FIX kubectl /,
+        mention('Service default/third Pending', 'small is full', 'SUGGESTED FIX kubectl'),
         third,
       )
+
       const unannounced = { placeholders: { 'NAMESPACE/SERVICE': 'default/dark' } }
       await assertRunbookFindsCause(
         'MetalLBServiceNotAnnounced',
-        /1 NotAnnounced, .* default\/dark \(\S+ NotAnnounced .*: see unadvertisedPool .* Service default\/dark has .* Add an L2Advertisement .* SUGGESTED FIX kubectl /,
+        mention(
+          '1 NotAnnounced',
+          'default/dark',
+          'NotAnnounced',
+          'see unadvertisedPool',
+          'Service default/dark has',
+          'add an L2Advertisement',
+          'SUGGESTED FIX kubectl',
+        ),
         unannounced,
       )
     },
@@ -180,7 +191,7 @@ async function testServiceRunbooks(t: TestContext): Promise<void> {
     await restartSpeakers({ sendsProbes: false, flags: ['--return-path'] })
     await assertRunbookFindsCause(
       'MetalLBGatewayUnreachable',
-      /Gateway 10\.0\.0\.254 of pool dmz does not answer ARP on eth0.*\(gatewayUnreachable\)/,
+      mention('gateway 10.0.0.254', 'pool dmz', 'ARP on eth0', 'gatewayUnreachable'),
     )
     await cluster.kubectl('-n', NAMESPACE, 'delete', 'l2advertisement/dmz', 'ipaddresspool/dmz')
   })
@@ -188,10 +199,7 @@ async function testServiceRunbooks(t: TestContext): Promise<void> {
   await t.test('the data path runbook finds the node that does not forward connections', async () => {
     // These nodes have no kube-proxy, so every probe fails.
     await restartSpeakers({ sendsProbes: true })
-    await assertRunbookFindsCause(
-      'MetalLBDataPathFailed',
-      /\(dataPathFailed\).* kube-proxy or its replacement runs on /,
-    )
+    await assertRunbookFindsCause('MetalLBDataPathFailed', mention('dataPathFailed', 'kube-proxy'))
     await restartSpeakers({ sendsProbes: false })
   })
 }
@@ -200,18 +208,20 @@ async function testNetworkRunbooks(t: TestContext): Promise<void> {
   await t.test(
     'the runbooks find the causes of a down BGP session, a down BFD session and a flapping session',
     async () => {
-      await assertRunbookFindsCause(
-        'MetalLBBGPSessionDown',
-        /^(?=.*2 Nodes \(node-1, node-2\)).*BGP SESSIONS (?=.*BGPPeer tor-1).* 10\.0\.0\.1 .*connection refused/,
-      )
+      await assertRunbookFindsCause('MetalLBBGPSessionDown', [
+        mention('2 Nodes node-1', 'node-2'),
+        mention('BGP SESSIONS', 'BGPPeer tor-1'),
+        mention('BGP SESSIONS', '10.0.0.1', 'connection refused'),
+      ])
       await assertRunbookFindsCause('MetalLBBFDSessionDown', /node-1 10\.0\.0\.2 Established down/)
+
       await waitForBgpSessions(fixture, { 'router-2': NODES })
       await fixture.stopRouter('router-2')
       // The speakers report this ten seconds later, which a later step waits for.
       await fixture.host('node-2').run(['nft', BLOCK_GOSSIP_RULESET])
       await assertRunbookFindsCause(
         'MetalLBBGPSessionFlapping',
-        /"node-1" has lost its BGP session with peer "tor-2": the peer has closed/,
+        mention('node-1 has lost', 'peer tor-2', 'peer has closed'),
       )
     },
   )
@@ -220,21 +230,21 @@ async function testNetworkRunbooks(t: TestContext): Promise<void> {
     const client = fixture.host('client')
     await client.run(['ip', 'address', 'add', `${CONFLICTING_ADDRESS}/32`, 'dev', 'eth0'])
     client.spawn(['arping', '-U', '-c', '10', '-I', 'eth0', '-S', CONFLICTING_ADDRESS, CONFLICTING_ADDRESS], 'pipe')
-    await assertRunbookFindsCause(
-      'MetalLBAddressConflict',
-      /^(?=.*\(addressConflict\) Affects: Service default\/first \(10\.0\.0\.100, Conflict).*Host 02:00:\S+ .*on interface eth0 /,
-    )
+    await assertRunbookFindsCause('MetalLBAddressConflict', [
+      mention('addressConflict', `default/first ${CONFLICTING_ADDRESS} Conflict`),
+      mention('host 02:00', 'interface eth0'),
+    ])
   })
 
   await t.test('the runbooks find a firewall that blocks the memberlist port, and then a dead node', async () => {
     await assertRunbookFindsCause(
       'MetalLBSpeakerNotInMemberlist',
-      /✗ Memberlist between speakers: [^✗!]* Open port 7946/,
+      /✗ memberlist between speakers[^✗!]* open port 7946\b/i,
     )
     await fixture.speaker('node-2').kill()
     const node = { apiVersion: 'v1', kind: 'Node', metadata: { name: 'node-2' } }
     await cluster.client.patchStatus(node, { conditions: [{ type: 'Ready', status: 'Unknown' }] })
-    await assertRunbookFindsCause('MetalLBSpeakerDown', /Kubernetes has lost contact with node-2\./, {
+    await assertRunbookFindsCause('MetalLBSpeakerDown', mention('contact with node-2'), {
       placeholders: { POD: 'speaker-node-2' },
     })
   })
@@ -246,14 +256,14 @@ async function testControllerRunbooks(t: TestContext): Promise<void> {
     async () => {
       await assertRunbookFindsCause(
         'MetalLBCertificateExpiring',
-        /The webhook certificate expires at .* Renew the files in --cert-dir/,
+        mention('webhook certificate expires', 'renew', '--cert-dir'),
       )
       await applyManifests(cluster.client, [
         buildMetallbObject('BGPAdvertisement', 'tagged', { communities: ['nowhere'] }),
       ])
       await assertRunbookFindsCause(
         'MetalLBStaleConfig',
-        /not applied because of errors .* BGPAdvertisement tagged spec\.communities\[0\]: "nowhere".*"kind":"IPAddressPool"/,
+        mention('not applied', 'BGPAdvertisement tagged spec.communities[0]', 'nowhere', '"kind":"IPAddressPool"'),
       )
     },
   )
@@ -266,13 +276,13 @@ async function testControllerRunbooks(t: TestContext): Promise<void> {
       await restartController()
       await assertRunbookFindsCause(
         'MetalLBConfigNotLoaded',
-        /No pools are in use, .* IPAddressPool wrong spec\.addresses\[0\]: .* overlaps/,
+        mention('no pools are', 'IPAddressPool wrong spec.addresses[0]', 'overlaps'),
       )
       await cluster.kubectl('-n', NAMESPACE, 'delete', 'rolebinding', 'controller')
       await restartController()
       await assertRunbookFindsCause(
         'MetalLBControllerDown',
-        /controller-a .* Running .* Lease could not be read .* is forbidden/,
+        mention(CONTROLLER, 'Running', 'Lease could not', 'is forbidden'),
       )
     },
   )

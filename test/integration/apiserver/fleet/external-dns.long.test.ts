@@ -27,6 +27,7 @@ import {
 } from '../../../framework/apiserver/object-builders.ts'
 import { createScratchDirectory } from '../../../framework/apiserver/scratch-directory.ts'
 import { waitForObject } from '../../../framework/apiserver/wait-for-objects.ts'
+import { mention } from '../../../framework/mention.ts'
 import { run } from '../../../framework/netns/run-command.ts'
 import { getSandboxDirectory } from '../../../framework/netns/sandbox.ts'
 import { BindServer, buildExternalDns } from './external-dns-fixture.ts'
@@ -254,25 +255,29 @@ test('the GlobalService status reports duplicate and ignored hostname annotation
     const path = '/api/v1/namespaces/default/services/shop'
     await first.client.request('PATCH', path, { body, type: 'application/merge-patch+json' })
   }
+
   await annotate({ 'external-dns.kubernetes.io/hostname': NAME })
   assert.match(
     await waitForReadyReason(first, 'DuplicateDnsRecord'),
-    /^Annotation .+ of Service default\/shop also lists the hostname/,
+    mention('external-dns.kubernetes.io/hostname', 'Service default/shop', NAME),
   )
+
   await annotate({
     'external-dns.kubernetes.io/hostname': null,
     'external-dns.alpha.kubernetes.io/hostname': 'old.example.com',
   })
-  assert.match(await waitForReadyReason(first, 'HostnameIgnored'), /the hostname old\.example\.com is not published/)
+  assert.match(await waitForReadyReason(first, 'HostnameIgnored'), mention('old.example.com'))
+
   await annotate({ 'external-dns.alpha.kubernetes.io/hostname': null })
   await waitForReadyReason(first, 'Ready')
+
   const crd = { path: CRDS_PATH, name: 'dnsendpoints.externaldns.k8s.io' }
   await second.client.request('DELETE', `${crd.path}/${crd.name}`)
   await waitForObject(second.client, crd, (found) => found === undefined, 'the CRD is deleted')
   await second.client.apply(globalService([NAME]))
   assert.match(
     await waitForReadyReason(second, 'DnsEndpointNotWritten'),
-    /the CRD dnsendpoints\.externaldns\.k8s\.io does not exist/,
+    mention('CRD dnsendpoints.externaldns.k8s.io', 'does not exist'),
   )
 })
 

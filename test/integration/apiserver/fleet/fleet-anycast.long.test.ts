@@ -18,7 +18,9 @@ import {
 } from '../../../framework/fleet/fleet-manifests.ts'
 import { applyToAllClusters } from '../../../framework/fleet/fleet-traffic.ts'
 import { waitForRouterNextHops } from '../../../framework/fleet/traffic-paths.ts'
+import { mention } from '../../../framework/mention.ts'
 import { pollUntil } from '../../../framework/netns/poll.ts'
+import { type ExpectedStatus, formatExpectedStatus, hasStatus } from './global-service-status.ts'
 import { startFleet, TIMEOUT_MS } from './start-fleet.ts'
 
 const fixture = await startFleet()
@@ -34,6 +36,8 @@ const AN_HOUR_AHEAD = [
   'env',
   'NODE_OPTIONS=--import="data:text/javascript,const now = Date.now; Date.now = () => now() + 3_600_000"',
 ]
+const SERVED_BY_ALL: ExpectedStatus = { traffic: ['a', 'b', 'c'], message: mention('clusters a b', 'and c serve') }
+const SERVED_BY_A: ExpectedStatus = { traffic: ['a'], standby: ['b'], message: mention('cluster a serves') }
 
 /** Applies the demo application without BFD, which could drop a session and move routes on a busy machine. */
 async function applyApplication(): Promise<void> {
@@ -52,15 +56,16 @@ async function applyGlobalService(spec: object): Promise<void> {
   await applyToAllClusters(clusters, () => [{ ...object, spec: { address, healthCheck, ...spec } }])
 }
 
-/** Waits until `kubectl get globalservices` shows this message in each of the clusters. */
-async function waitForMessage(expected: string, observers: readonly FleetCluster[] = clusters): Promise<void> {
+/** Waits until the GlobalService has this status in each of the clusters. */
+async function waitForStatus(expected: ExpectedStatus, observers: readonly FleetCluster[] = clusters): Promise<void> {
   for (const cluster of observers) {
     let seen = ''
     const probe = async () => {
-      seen = await cluster.kubectl(['get', 'globalservices'])
-      return seen.replaceAll(/ +/g, ' ').includes(` ${expected} `) ? true : undefined
+      seen = await cluster.kubectl(['get', 'globalservice', 'demo-app', '-o', 'json'])
+      return hasStatus(JSON.parse(seen), expected) ? true : undefined
     }
-    await pollUntil(probe, () => `cluster ${cluster.name} does not report "${expected}":\n${seen}`, TIMEOUT_MS)
+    const describe = () => `cluster ${cluster.name} does not report ${formatExpectedStatus(expected)}:\n${seen}`
+    await pollUntil(probe, describe, TIMEOUT_MS)
   }
 }
 
@@ -138,12 +143,17 @@ test('a GlobalService keeps its anycast address reachable through faults in thre
     'with the GlobalService policy "all", routers spread clients over all clusters except one that fails its health check',
     async () => {
       await applyGlobalService({})
-      await waitForMessage('clusters a, b and c serve the traffic')
+      await waitForStatus(SERVED_BY_ALL)
       await waitForRouterNextHops(fixture, [a, b, c])
       await runWithTraffic([a, b, c], async () => await sleep(SETTLE_MS / 3))
+
       b.toggleFailure()
       await waitForRouterNextHops(fixture, [a, c])
-      await waitForMessage('clusters a and c serve the traffic; cluster b fails the health check (HTTP status 500)')
+      await waitForStatus({
+        traffic: ['a', 'c'],
+        message: mention('a and c', 'serve', 'cluster b fails', 'HTTP status 500'),
+      })
+
       await runWithTraffic([a, c], async () => {
         b.toggleFailure()
         await waitForRouterNextHops(fixture, [a, b, c])
@@ -158,29 +168,30 @@ test('a GlobalService keeps its anycast address reachable through faults in thre
         await b.kubectl(['delete', 'service', 'demo-app'])
         await c.kubectl(['delete', 'ipaddresspool', 'all-clusters', '-n', 'metallb-system'])
         await a.restartFleetController(AN_HOUR_AHEAD)
-        await waitForMessage(
-          'cluster a serves the traffic; cluster b has no such Service; cluster c has no pool with the address',
-        )
+
+        await waitForStatus({
+          traffic: ['a'],
+          message: mention('cluster a serves', 'cluster b', 'no such Service', 'cluster c', 'no pool'),
+        })
         await waitForMemberHealth([a, b], ({ code }) => code === 'memberMissing')
         await waitForMemberHealth([b, c], ({ code }) => code === 'addressInNoPool')
         await waitForMemberHealth([c, a], ({ code, message }) => {
-          return (
-            code === 'clockSkew' &&
-            message === 'The clock of cluster a is 60 min ahead of the local clock. Synchronize both with NTP.'
-          )
+          return code === 'clockSkew' && mention('cluster a', '60 min ahead').test(String(message))
         })
       })
+
       await a.restartFleetController()
       await applyApplication()
-      await waitForMessage('clusters a, b and c serve the traffic')
+      await waitForStatus(SERVED_BY_ALL)
     },
   )
 
   await t.test('a cut link between two clusters moves no traffic', async () => {
     await applyGlobalService({ clusters: [{ name: 'a' }, { name: 'b' }], policy: 'failover' })
-    await waitForMessage('cluster a serves the traffic; cluster b is on standby', [a, b])
+    await waitForStatus(SERVED_BY_A, [a, b])
     await waitForRouterNextHops(fixture, [a])
     await sleep(SETTLE_MS)
+
     const responders = await runWithTraffic([a], async () => {
       await partitionClusters(a, b)
       await waitForMemberHealth([a, b], isHealthUnknown)
@@ -188,7 +199,8 @@ test('a GlobalService keeps its anycast address reachable through faults in thre
       await sleep(SETTLE_MS)
       await healPartitions()
     })
+
     assert.deepEqual([...responders], ['a'])
-    await waitForMessage('cluster a serves the traffic; cluster b is on standby', [a, b])
+    await waitForStatus(SERVED_BY_A, [a, b])
   })
 })

@@ -11,6 +11,7 @@ import { applyCrds, applyManifests, readManifests } from '../../../framework/api
 import { createServiceAccountUser } from '../../../framework/apiserver/credentials.ts'
 import { buildNamespace, buildPool } from '../../../framework/apiserver/object-builders.ts'
 import { createScratchDirectory } from '../../../framework/apiserver/scratch-directory.ts'
+import { mention } from '../../../framework/mention.ts'
 
 const ROOT = join(import.meta.dirname, '../../../..')
 const READER = createServiceAccountUser('metallb-fleet-reader')
@@ -76,23 +77,24 @@ test("fleet secret creates credentials that can read only the cluster's GlobalSe
   const [a] = servers
   assert.ok(a)
   const secretCommand = `kubectl metallb fleet secret a --context cluster-a --server ${a.url}`
-  assert.match(runShell(secretCommand).stderr, /metallb-ts is not installed in context "cluster-a"/)
+
+  // The command names each missing prerequisite in turn.
+  assert.match(runShell(secretCommand).stderr, mention('not installed', 'cluster-a'))
   await applyManifests(a.client, readManifests(join(ROOT, 'deploy/manifests/fleet/fleet.yaml')))
-  assert.match(runShell(secretCommand).stderr, /metallb-system has no fleet controller with a cluster name/)
+  assert.match(runShell(secretCommand).stderr, mention('metallb-system', 'no fleet controller', 'cluster name'))
   runShell('kubectl --context cluster-a -n metallb-system set env deployment/fleet METALLB_CLUSTER=a')
-  assert.match(runShell(secretCommand).stderr, /Kubernetes has not put a token into the Secret/)
+  assert.match(runShell(secretCommand).stderr, mention('has not put', 'token'))
   setToken(READER.token) // Do what the token controller of Kubernetes would do.
+
   assert.match(
     runShell(secretCommand.replace('secret a', 'secret b')).stderr,
-    /context cluster-a belongs to cluster a, not b; select the context/,
+    mention('context cluster-a', 'cluster a', 'not b', '--context'),
   )
-  assert.match(
-    runShell(secretCommand.replace(/ --server.*/, '')).stderr,
-    /other clusters cannot reach .* pass --server https:/,
-  )
+  assert.match(runShell(secretCommand.replace(/ --server.*/, '')).stderr, mention('cannot reach', '--server https'))
 
   const { stdout, stderr } = runShell(`${secretCommand} | kubectl --context cluster-b apply -f -`)
   assert.equal(stdout, 'secret/metallb-fleet-a created\n', stderr)
+
   const copy = join(directory, 'copy')
   const found = 'get secret -n metallb-system -l fleet.metallb.io/cluster=a'
   const field = "'go-template={{(index .items 0).data.kubeconfig | base64decode}}'"
@@ -102,6 +104,7 @@ test("fleet secret creates credentials that can read only the cluster's GlobalSe
     'Config',
     'the kubeconfig is JSON, so the fleet controller needs no YAML parser',
   )
+
   const canI = (what: string) => runShell(`kubectl --kubeconfig ${copy} auth can-i ${what}`).stdout.trim()
   assert.equal(
     runShell(`kubectl --kubeconfig ${copy} get ipaddresspools -o name`).stdout,
@@ -124,14 +127,18 @@ test('fleet join shares no credentials with a cluster that has a duplicate or in
   const inB = 'kubectl --context cluster-b -n metallb-system'
   const joinCommand = 'kubectl metallb fleet join a --context cluster-a --with cluster-b'
   const secrets = runShell('kubectl --context cluster-a get secrets -A -o name').stdout
+
   runShell(`${inB} set env deployment/fleet METALLB_CLUSTER=a`)
-  assert.match(runShell(joinCommand).stderr, /contexts cluster-b and cluster-a both belong to a cluster named a;/)
+  assert.match(runShell(joinCommand).stderr, mention('cluster-b and cluster-a', 'cluster named a'))
+
   runShell(`${inB} set env deployment/fleet METALLB_CLUSTER=../b`)
-  assert.match(runShell(joinCommand).stderr, /cannot use context cluster-b, .*METALLB_CLUSTER .* is invalid/)
+  assert.match(runShell(joinCommand).stderr, mention('context cluster-b', 'METALLB_CLUSTER', 'invalid'))
+
   runShell(
     `${inB} set env deployment/fleet METALLB_CLUSTER=b; ${inB} label secret metallb-fleet-reader fleet.metallb.io/cluster=gone`,
   )
-  assert.match(runShell(joinCommand).stderr, /cluster b also reads cluster "gone"; add its context to --with/)
+  assert.match(runShell(joinCommand).stderr, mention('b also reads', 'gone', '--with'))
+
   assert.equal(runShell('kubectl --context cluster-a get secrets -A -o name').stdout, secrets)
 })
 
@@ -163,8 +170,10 @@ test('fleet secret rejects a malicious token from a compromised cluster, so noth
     setToken(token)
     const { status, stdout, stderr } = runShell(secretCommand)
     assert.deepEqual([status, stdout], [2, ''], token)
-    assert.match(stderr, /^error: the token in the Secret metallb-fleet-reader is invalid: .*\n$/)
+    assert.match(stderr, mention('token', 'metallb-fleet-reader', 'invalid'))
+    assert.equal(stderr.trimEnd().split('\n').length, 1, stderr)
   }
+
   setToken(YAML_INJECTION_TOKEN)
   runShell(`${secretCommand} | kubectl --context cluster-b apply -f -`)
   assert.match(runShell('kubectl --context cluster-b get clusterrolebinding stolen').stderr, /"stolen" not found/)

@@ -264,6 +264,8 @@ test('a drained cluster gets a lower BGP route preference and keeps it when anot
   await annotate('a', { 'fleet.metallb.io/drain': 'true' })
   await waitForStatusMessage('b', 'cluster b serves the traffic; cluster a is drained')
   await waitForRank('a', '5')
+
+  // A second replica takes over, and must not write the Service.
   const one = getCluster('a')
   const standby = startFleetController('a', one.server)
   await standby.waitForLog('another fleet controller is the leader')
@@ -273,6 +275,7 @@ test('a drained cluster gets a lower BGP route preference and keeps it when anot
   await standby.waitForLog('leading')
   await sleep(SEVERAL_DECISIONS_MS)
   assert.equal((await one.server.client.get(`${SERVICES}/demo`)).metadata.resourceVersion, resourceVersion)
+
   await annotate('a', { 'fleet.metallb.io/drain': null })
   await waitForRank('a', '1')
   await waitForStatusMessage('b', 'cluster a serves the traffic; cluster b is on standby')
@@ -300,12 +303,14 @@ test('a cluster without endpoints does not serve, and the GlobalService is not R
 test('a cluster with an unavailable API server is reported, and its status is trusted again only after its new leader has written it', async () => {
   const [one, { program }] = [getCluster('a'), getCluster('b')]
   const { server } = one
+
   await Promise.all([server.kill(), one.program.kill()])
   assert.match(await waitForReadyReason('b', 'ClusterUnreachable'), /^Cluster a cannot be reached: /)
   await waitForStatusMessage(
     'b',
     'cluster b serves the traffic; cluster a cannot be reached and may still announce the address',
   )
+
   const seen = program.lines.length
   await server.start()
   // Simulate a leader that has not written any status yet.
@@ -322,6 +327,7 @@ test('a cluster with an unavailable API server is reported, and its status is tr
     program.lines.slice(seen).filter(({ event }) => event === 'trafficMoved'),
     [],
   )
+
   one.program = startFleetController('a', server)
   await waitForStatusMessage('b', 'cluster a serves the traffic; cluster b is on standby')
 })
@@ -365,18 +371,22 @@ test('when a cluster fails while its API server is unavailable, the next cluster
     const { spec, ...object } = buildFailoverService('a', 'b')
     await applyAll({ ...object, spec: { ...Object(spec), healthCheck } })
     for (const { name } of clusters) await waitForAllHealthy(name)
+
     await server.kill()
     await waitForReadyReason('b', 'ClusterUnreachable')
     await waitForStatusMessage('b', 'cluster a serves the traffic; cluster b is on standby') // Cluster a still passes its health check, so it keeps its rank.
+
     apps.a.status = 500
     await waitForRank('b', '0')
     await waitForStatusMessage('b', 'cluster b serves the traffic; cluster a fails the health check (HTTP status 500)')
+
     apps.a.status = 200
     await waitForRank('b', '2')
   } finally {
     await server.start()
     for (const one of Object.values(apps)) one.server.close()
   }
+
   await applyAll(buildFailoverService('a', 'b'))
   await waitForStatusMessage('b', 'cluster a serves the traffic; cluster b is on standby')
 })
@@ -415,6 +425,7 @@ test('the balancer sends clients to another cluster when one fails its health ch
   const spec = { clusters: [{ name: 'a' }, { name: 'b' }], policy: 'failover', healthCheck }
   const metadata = { name: 'web', namespace: 'default' }
   const object = { apiVersion: 'fleet.metallb.io/v1alpha1', kind: 'GlobalService', metadata, spec }
+
   try {
     await applyAll(object)
     await waitForObject(
@@ -424,10 +435,12 @@ test('the balancer sends clients to another cluster when one fails its health ch
       'a reports all members up',
     )
     await arrive('a 200')
+
     webs.a.status = 500
     const beganMs = performance.now()
     await arrive('b 200')
     const tookMs = performance.now() - beganMs
+
     // The limit is interval × failure threshold + timeout + 1 s.
     assert.ok(tookMs < 4000, `${tookMs} ms`)
     process.stdout.write(`through the balancer: ${Math.round(tookMs)} ms\n`)

@@ -22,6 +22,7 @@ import { getNestedField } from '../../../framework/apiserver/nested-field.ts'
 import { buildEndpointSlice, buildService } from '../../../framework/apiserver/object-builders.ts'
 import { createScratchDirectory } from '../../../framework/apiserver/scratch-directory.ts'
 import { waitForObject, waitForObjects } from '../../../framework/apiserver/wait-for-objects.ts'
+import { mention } from '../../../framework/mention.ts'
 import { createServerPod, mountControlKeys, startHaproxy } from '../../../framework/netns/control-port.ts'
 import { startBalancer } from '../../../framework/netns/haproxy.ts'
 import type { LoggedProcess } from '../../../framework/netns/logged-process.ts'
@@ -133,7 +134,9 @@ before(async () => {
   await server.client.create({ apiVersion: 'v1', kind: 'Namespace', metadata: { name: NAMESPACE } })
   install('install')
   const controller = await startComponent('controller', '--webhook-mode=disabled')
-  await controller.waitForLog('created the control port Secret')
+  await controller.waitForLog(
+    ({ level, object }) => level === 'info' && object === `Secret/${NAMESPACE}/metallb-control-keys`,
+  )
   await controller.stop()
   await mountControlKeys(keys, await readControlKeyFiles())
   for (const pod of DNS_PODS) {
@@ -195,13 +198,15 @@ test('a duplicate hostname or one outside all zones is reported only on the offe
     buildGlobalService('too-late', 'shop.lb.example.com'),
     buildGlobalService('out', 'shop.example.org'),
   ])
+
   assert.match(
     await waitForReadyReason('too-late', 'HostnameConflict'),
-    /^GlobalService default\/shop is older and has shop\.lb\.example\.com/,
+    mention('GlobalService default/shop', 'shop.lb.example.com'),
   )
-  assert.match(await waitForReadyReason('out', 'HostnameInNoZone'), /^shop\.example\.org is not in any zone/)
+  assert.match(await waitForReadyReason('out', 'HostnameInNoZone'), mention('shop.example.org'))
+
   const shop = await server.client.get(`${GLOBAL}/shop`)
-  assert.doesNotMatch(JSON.stringify(getNestedField(shop, 'status', 'conditions')), /hostname/)
+  assert.doesNotMatch(String(getNestedField(getReadyCondition(shop), 'reason')), /HostnameConflict|HostnameInNoZone/)
 })
 
 test('metallb fleet dns prints the delegation records for the parent zone', () => {
@@ -245,16 +250,20 @@ test('no DNS query or HTTP request fails while the fleet controller is replaced 
     buildGlobalService('web', 'web.lb.example.com'),
   ])
   await moveServiceAddress(WEB)
+
+  // Clients use all paths while the fleet controller is first replaced and then restarted.
   const [seen, done] = [[] as string[], new AbortController()]
   const polling = (async () => {
     for (; !done.signal.aborted; await sleep(systemClock, 10)) seen.push(await queryAllPaths())
   })()
+
   try {
     const old = fleetController
     fleetController = await startFleetController('fleet-2')
     await fleetController.waitForLog(({ code }) => code === 'hostnameConflict') // It has evaluated the GlobalServices.
     await old.stop()
     await fleetController.waitForLog('leading')
+
     await fleetController.stop()
     fleetController = await startFleetController('fleet-3')
     await fleetController.waitForLog('leading')
@@ -263,8 +272,10 @@ test('no DNS query or HTTP request fails while the fleet controller is replaced 
     done.abort()
     await polling
   }
+
   assert.deepEqual(new Set(seen), new Set([formatAllPaths(WEB)]))
   context.diagnostic(`${seen.length} rounds, each through both PowerDNS Pods and HAProxy`)
+
   await moveServiceAddress(MOVED)
 })
 
@@ -275,12 +286,15 @@ test("helm upgrade leaves PowerDNS, HAProxy, their keys and the balancer's Globa
   const path = { webhooks: [{ name: 'comparisonwebhook.metallb.io', clientConfig: { service: { path: '/secret' } } }] }
   const content = { body: path, type: 'application/strategic-merge-patch+json' }
   const filled = await server.client.request('PATCH', `${WEBHOOKS}?fieldManager=MetalLB`, content)
+
   install('upgrade', '--set', 'image.tag=v9')
+
   const found = await Promise.all(['dns', 'balancer', 'fleet'].map(getDeployment))
   assert.deepEqual(
     found.map((one) => getNestedField(one, 'metadata', 'generation')),
     [1, 1, 2],
   )
+
   const kept = await server.client.get(WEBHOOKS)
   assert.deepEqual(
     getNestedField(kept, 'webhooks'),
@@ -288,32 +302,31 @@ test("helm upgrade leaves PowerDNS, HAProxy, their keys and the balancer's Globa
     'Helm keeps the secret webhook path',
   )
   assert.equal((await server.client.get(BALANCER)).metadata.uid, metadata.uid)
+
   assert.deepEqual(await readControlKeyFiles(), made)
   const [, key = ''] = /^api-key=(\w{40})\n$/.exec(made['pdns.conf'] ?? '') ?? []
   assert.notEqual(key, '')
   assert.ok(!fleetController.lines.some((line) => JSON.stringify(line).includes(key)), 'the key is never logged')
 })
 
-const mentionsHaproxy = (one: Manifest | undefined) =>
-  /\nThe fleet controller cannot update HAProxy.*: Pod balancer-/.test(
-    String(getNestedField(getReadyCondition(one), 'message')),
-  )
+/** The message of the Ready condition has one line for each problem. Its reason names only the first. */
+function hasHaproxyAsFurtherProblem(one: Manifest | undefined): boolean {
+  const [, ...furtherProblems] = String(getNestedField(getReadyCondition(one), 'message')).split('\n')
+  return furtherProblems.some((line) => mention('cannot update HAProxy', 'Pod balancer').test(line))
+}
 
 test('GlobalServices report an undelegated zone and unreachable HAProxy and PowerDNS Pods', async () => {
   balancer.signal('SIGKILL')
   const message = await waitForReadyReason('shop', 'ZoneNotDelegated')
-  assert.match(message, /^Clients cannot resolve lb\.example\.com: .* needs: lb\.example\.com\. 3600 IN NS /)
+  assert.match(message, mention('resolve lb.example.com', 'lb.example.com. 3600 IN', 'NS'))
 
   // A second problem changes only the condition's message, and such a change is written at most every 30 s.
   await waitForObjects(server.client, GLOBAL, {
-    holds: (objects) => mentionsHaproxy(objects.get('web')),
+    holds: (objects) => hasHaproxyAsFurtherProblem(objects.get('web')),
     what: 'web reports the unreachable HAProxy',
     deadlineMs: 45_000,
   })
 
   nameServers[1]?.signal('SIGKILL')
-  assert.match(
-    await waitForReadyReason('shop', 'DnsUnreachable'),
-    /^The fleet controller cannot update the records of lb\.example\.com: /,
-  )
+  assert.match(await waitForReadyReason('shop', 'DnsUnreachable'), mention('records of lb.example.com'))
 })

@@ -12,6 +12,8 @@ import type { FleetCluster } from '../../../framework/fleet/fleet-cluster.ts'
 import { buildAnycastGlobalService, buildDnsGlobalService } from '../../../framework/fleet/fleet-manifests.ts'
 import { GLOBAL_SERVICES_PATH } from '../../../framework/fleet/fleet-traffic.ts'
 import { setUpTrafficPaths, waitForDnsTargets, waitForRouterNextHops } from '../../../framework/fleet/traffic-paths.ts'
+import { mention } from '../../../framework/mention.ts'
+import { type ExpectedStatus, formatExpectedStatus, hasStatus } from './global-service-status.ts'
 import { startFleet } from './start-fleet.ts'
 
 export const fixture = await startFleet()
@@ -20,6 +22,9 @@ assert.ok(first && second && third)
 export const [a, b, c] = [first, second, third]
 const resolver = await setUpTrafficPaths(fixture)
 after(() => resolver.signal('SIGKILL'))
+
+/** The status while all three clusters are healthy. */
+export const SERVED_BY_A: ExpectedStatus = { traffic: ['a'], standby: ['b', 'c'], message: mention('cluster a serves') }
 
 /**
  * Builds the GlobalServices `demo-app` and `site` for these members. The probe timeout is 2 s, because a probe may take
@@ -39,18 +44,18 @@ export async function applyToClusters(clusters: readonly FleetCluster[], objects
   await Promise.all(clusters.flatMap(({ server }) => objects.map(async (object) => await server.client.apply(object))))
 }
 
-/** Waits until a GlobalService in this cluster has the given status message. */
-export async function waitForGlobalServiceMessage(
+/** Waits until a GlobalService in this cluster has the expected status. */
+export async function waitForGlobalServiceStatus(
   { server, name: cluster }: FleetCluster,
-  message: string,
+  expected: ExpectedStatus,
   name = 'demo-app',
 ): Promise<void> {
-  const holds = (object: unknown) => getNestedString(object, 'status', 'message') === message
+  const holds = (object: unknown) => hasStatus(object, expected)
   await waitForObject(
     server.client,
     { path: GLOBAL_SERVICES_PATH, name },
     holds,
-    `cluster ${cluster} reports "${message}"`,
+    `cluster ${cluster} reports ${formatExpectedStatus(expected)}`,
   )
 }
 
@@ -69,7 +74,7 @@ const isUp = (object: unknown) =>
 export async function waitForHealthyFleet(): Promise<void> {
   for (const cluster of fixture.clusters) {
     for (const name of ['demo-app', 'site']) {
-      await waitForGlobalServiceMessage(cluster, 'cluster a serves the traffic; clusters b and c are on standby', name)
+      await waitForGlobalServiceStatus(cluster, SERVED_BY_A, name)
       await waitForObject(
         cluster.server.client,
         { path: GLOBAL_SERVICES_PATH, name },

@@ -8,6 +8,7 @@ import { waitForObject } from '../../../framework/apiserver/wait-for-objects.ts'
 import { ANYCAST_ADDRESS, BALANCER, GLOBAL_HOSTNAME } from '../../../framework/fleet/fleet-manifests.ts'
 import { GLOBAL_SERVICES_PATH } from '../../../framework/fleet/fleet-traffic.ts'
 import { FleetTrafficMonitor } from '../../../framework/fleet/traffic-paths.ts'
+import { mention } from '../../../framework/mention.ts'
 import { pollUntil } from '../../../framework/netns/poll.ts'
 import {
   a,
@@ -16,16 +17,21 @@ import {
   buildGlobalServices,
   c,
   fixture,
-  waitForGlobalServiceMessage,
+  SERVED_BY_A,
+  waitForGlobalServiceStatus,
   waitForHealthyFleet,
   waitForTrafficTarget,
 } from './fleet-faults-shared-fixture.ts'
+import type { ExpectedStatus } from './global-service-status.ts'
 import { TIMEOUT_MS } from './start-fleet.ts'
 
 /** Long enough for several evaluations by each fleet controller. */
 const SETTLE_MS = 3000
-const HEALTH_CHECK_FAILED_MESSAGE =
-  'cluster b serves the traffic; cluster a fails the health check (HTTP status 500); cluster c is on standby'
+const FAILED_OVER_TO_B: ExpectedStatus = {
+  traffic: ['b'],
+  standby: ['c'],
+  message: mention('cluster b serves', 'cluster a fails', 'HTTP status 500'),
+}
 
 await applyToClusters(fixture.clusters, buildGlobalServices([a, b, c]))
 await waitForHealthyFleet()
@@ -55,20 +61,20 @@ test('routes, DNS and balancers stay with the active cluster while its API serve
     await sleep(SETTLE_MS)
     await waitForTrafficTarget(a)
   })
-  await waitForGlobalServiceMessage(b, 'cluster a serves the traffic; clusters b and c are on standby')
+  await waitForGlobalServiceStatus(b, SERVED_BY_A)
 })
 
 test('traffic moves to the next cluster when the application fails during an API server outage, and the other clusters report it', async () => {
   a.toggleFailure()
   await waitForTrafficTarget(b)
-  for (const cluster of [b, c]) await waitForGlobalServiceMessage(cluster, HEALTH_CHECK_FAILED_MESSAGE)
+  for (const cluster of [b, c]) await waitForGlobalServiceStatus(cluster, FAILED_OVER_TO_B)
   await clients.waitForCluster(b)
 })
 
 test('the fleet ignores the stale status of a recovered API server that shows a failed cluster as active', async () => {
   await clients.assertServedOnlyBy([b], async () => {
     await a.server.start()
-    await waitForGlobalServiceMessage(a, HEALTH_CHECK_FAILED_MESSAGE)
+    await waitForGlobalServiceStatus(a, FAILED_OVER_TO_B)
     await waitForReadyReasonInB('Ready')
     await sleep(SETTLE_MS)
   })
@@ -90,23 +96,27 @@ test('no request reaches a returning cluster that is kept away as the guide show
   await a.powerOff()
   await setSessionsOfA('down')
   await clients.waitForCluster(b)
+
   // The booting cluster refuses probes, and c may notice that before b does: see docs/reference/limits.md.
   await clients.assertServedOnlyBy([b, c], async () => {
     await a.powerOn()
     await pollUntil(tryDrainA, () => 'fleet drain does not exit with 0', TIMEOUT_MS)
     await clients.waitForCluster(b) // This outlasts the TTL.
+
     await setSessionsOfA('up')
     for (const { name, router } of fixture.routers) {
       const findRoute = async () => (await router.listRoutes()).find(({ asPath }) => asPath.includes(a.config.asn))
       await pollUntil(findRoute, () => `${name} has no route through a`, TIMEOUT_MS)
     }
-    await waitForGlobalServiceMessage(
+
+    await waitForGlobalServiceStatus(
       b,
-      'cluster b serves the traffic; cluster a is drained; cluster c is on standby',
+      { traffic: ['b'], standby: ['c'], message: mention('cluster b serves', 'a is drained') },
       'site',
     )
     await sleep(SETTLE_MS)
   })
+
   await a.kubectl(['metallb', 'fleet', 'undrain', 'a'])
   await waitForHealthyFleet()
   await clients.waitForCluster(a)
@@ -126,6 +136,7 @@ async function waitForBalancersOnA(): Promise<void> {
 test('a cluster that is removed as documented stops announcing while its DNS server keeps answering', async () => {
   await waitForBalancersOnA()
   await clients.waitForCluster(a)
+
   await clients.assertServedOnlyBy([a], async () => {
     await applyToClusters(fixture.clusters, buildGlobalServices([a, b]))
     for (const { name, router } of fixture.routers) {
@@ -138,13 +149,15 @@ test('a cluster that is removed as documented stops announcing while its DNS ser
       }
       await pollUntil(isGone, () => `${name} still has a route through c`, TIMEOUT_MS)
     }
+
     await c.kubectl(['delete', 'globalservices', 'demo-app', 'site'])
     // The HAProxy of c is no longer updated. If it kept its routes, it would still send clients to a after the drain below.
-    await waitForGlobalServiceMessage(
+    await waitForGlobalServiceStatus(
       b,
-      'clusters a and b serve the traffic; cluster c fails the health check',
+      { traffic: ['a', 'b'], message: mention('a and b', 'serve', 'cluster c fails') },
       BALANCER.name,
     )
+
     await sleep(SETTLE_MS)
     await waitForTrafficTarget(a)
   })

@@ -10,6 +10,7 @@ import {
   waitForDnsTargets,
   waitForRouterNextHops,
 } from '../../../framework/fleet/traffic-paths.ts'
+import { mention } from '../../../framework/mention.ts'
 import { pollUntil } from '../../../framework/netns/poll.ts'
 import {
   a,
@@ -18,7 +19,7 @@ import {
   buildGlobalServices,
   c,
   fixture,
-  waitForGlobalServiceMessage,
+  waitForGlobalServiceStatus,
   waitForHealthyFleet,
   waitForTrafficTarget,
 } from './fleet-faults-shared-fixture.ts'
@@ -27,9 +28,9 @@ import { TIMEOUT_MS } from './start-fleet.ts'
 test('a cluster without the GlobalService still answers DNS queries for its hostname', async () => {
   await applyToClusters([a, b], buildGlobalServices([a, b, c]))
   await waitForTrafficTarget(a)
-  await waitForGlobalServiceMessage(
+  await waitForGlobalServiceStatus(
     b,
-    'cluster a serves the traffic; cluster b is on standby; cluster c lacks the GlobalService',
+    { traffic: ['a'], standby: ['b'], message: mention('cluster a serves', 'cluster c lacks') },
     'site',
   )
   await applyToClusters([c], buildGlobalServices([a, b, c]))
@@ -38,25 +39,27 @@ test('a cluster without the GlobalService still answers DNS queries for its host
 
 test('the other clusters report that a partitioned cluster may still announce, which it does', async () => {
   await isolateCluster(fixture, a)
-  const message =
-    'cluster b serves the traffic; cluster a cannot be reached and may still announce the address; cluster c is on standby'
-  await waitForGlobalServiceMessage(b, message)
+
+  const message = mention('cluster b serves', 'cluster a cannot', 'may still announce')
+  await waitForGlobalServiceStatus(b, { traffic: ['b'], standby: ['c'], message })
   await waitForRouterNextHops(fixture, [a])
-  assert.ok((await b.kubectl(['get', 'globalservices', 'demo-app'])).includes(message))
-  assert.match(await b.readFleetStatus(), /^ +a may still announce/m)
+  assert.match(await b.kubectl(['get', 'globalservices', 'demo-app']), message)
+  assert.match(await b.readFleetStatus(), mention('a may still', 'announce'))
 })
 
 test('routes, DNS and balancers move to the other clusters when the application of a partitioned cluster fails', async (t) => {
   const clients = await FleetTrafficMonitor.start(fixture)
   t.after(async () => await clients.stop())
+
   a.toggleFailure()
+
   await waitForTrafficTarget(b, [b, c])
   await waitForDnsTargets(fixture, [b, c], [a]) // Cluster a has no information about b or c.
-  const healthCheckMessage = 'cluster a fails the health check (HTTP status 500)'
-  await waitForGlobalServiceMessage(
-    a,
-    `no cluster is known to serve; ${healthCheckMessage}; clusters b and c cannot be reached and may still announce the address`,
-  )
+  await waitForGlobalServiceStatus(a, {
+    traffic: [],
+    message: mention('known to serve', 'cluster a fails', 'HTTP status 500', 'b and c', 'may still announce'),
+  })
+
   // The balancer of a reaches no other cluster, so its route must be longer. Routers choose arbitrarily among equal
   // routes.
   for (const { name, router } of fixture.routers) {
@@ -67,6 +70,7 @@ test('routes, DNS and balancers move to the other clusters when the application 
     }
     await pollUntil(isLonger, () => `${name} has no route with a longer AS path to the balancer of a`, TIMEOUT_MS)
   }
+
   await clients.waitForCluster(b)
   await clients.assertServedOnlyBy([b, c])
 })

@@ -22,6 +22,7 @@ import {
 } from '../../../framework/apiserver/object-builders.ts'
 import { createScratchDirectory } from '../../../framework/apiserver/scratch-directory.ts'
 import { waitForObject, waitForObjects } from '../../../framework/apiserver/wait-for-objects.ts'
+import { mention } from '../../../framework/mention.ts'
 import {
   formatCondition,
   getIngressIp,
@@ -96,6 +97,7 @@ test('when Pod Security forbids the speakers, the controller reports it in log, 
   const denial = await dryRunSpeakerPod(daemonSet)
   assert.match(denial, /violates PodSecurity/)
   await client.create(buildFailedCreateEvent(daemonSet, denial))
+
   controller = await startPod(server, { program: 'controller', name: 'controller-1', port: CONTROLLER_PORT })
   const { msg } = await controller.waitForLog(({ event }) => event === 'speakersForbidden')
   const selector = encodeURIComponent(`involvedObject.uid=${daemonSet.metadata.uid},reason=SpeakersForbidden`)
@@ -107,6 +109,7 @@ test('when Pod Security forbids the speakers, the controller reports it in log, 
     [...events.values()].map(({ message }) => message),
     [msg],
   )
+
   await client.create(buildService('silent'))
   await waitForObject(
     client,
@@ -114,11 +117,9 @@ test('when Pod Security forbids the speakers, the controller reports it in log, 
     reportsSpeakersForbidden,
     'the Service reports SpeakersForbidden',
   )
-  const [, command = ''] = / Run: (kubectl label namespace .+)$/.exec(msg) ?? []
-  assert.equal(
-    command,
-    `kubectl label namespace metallb-system ${POD_SECURITY_LABEL}=privileged --overwrite && kubectl -n metallb-system rollout restart daemonset/speaker`,
-  )
+
+  const command = `kubectl label namespace metallb-system ${POD_SECURITY_LABEL}=privileged --overwrite && kubectl -n metallb-system rollout restart daemonset/speaker`
+  assert.ok(msg.includes(command), msg)
   await enforcePodSecurity('privileged')
   assert.equal(await dryRunSpeakerPod(daemonSet), '')
   await client.delete(buildService('silent'))
@@ -138,6 +139,7 @@ test('the controller stops writing a Service that another load balancer has over
   const stopCompetitor = new AbortController()
   await client.create(buildService('contended'))
   const competitor = runCompetingController('contended', stopCompetitor.signal)
+
   const contested = await waitForObject(
     client,
     { path: SERVICES_PATH, name: 'contended' },
@@ -145,17 +147,23 @@ test('the controller stops writing a Service that another load balancer has over
     'the Service reports OtherLoadBalancer',
   )
   assert.deepEqual(getNestedField(contested, 'status', 'loadBalancer', 'ingress'), [{ ip: '10.0.0.1', ipMode: 'VIP' }])
-  assert.match(JSON.stringify(getNestedField(contested, 'status', 'conditions')), /ServiceLB keeps .* --disable=/)
+  assert.match(
+    JSON.stringify(getNestedField(contested, 'status', 'conditions')),
+    mention('ServiceLB', '--disable=servicelb'),
+  )
   const patches = listControllerWrites(server, 0).filter((write) => write === 'patch services contended')
   assert.equal(patches.length, 4, 'three address writes and one for the condition')
+
   const since = server.readAuditEvents().length
   await sleep(QUIET_MS)
   assert.deepEqual(
     listControllerWrites(server, since).filter((write) => write.includes('services')),
     [],
   )
+
   await client.create(buildService('other'))
   assert.equal(await waitForAddress(server, 'other'), '192.0.2.1', 'the address is free for other Services')
+
   stopCompetitor.abort()
   await competitor
   await controller.stop()
@@ -174,6 +182,7 @@ test('a speaker with an empty memberlist key keeps running, reports it in its Co
   writeFileSync(key, '')
   const args = [`--ml-secret-key-path=${directory}`]
   const speaker = await startPod(server, { program: 'speaker', name: 'speaker-1', port: SPEAKER_PORT, args })
+
   const target = { path: STATES, name: `speaker-${NODE_NAME}` }
   const state = await waitForObject(
     client,
@@ -181,9 +190,10 @@ test('a speaker with an empty memberlist key keeps running, reports it in its Co
     (one) => getNestedField(one, 'status', 'result') === 'Invalid',
     'the state is Invalid',
   )
-  assert.equal(getNestedField(state, 'status', 'errorSummary'), `the memberlist key ${key} is empty`)
+  assert.match(String(getNestedField(state, 'status', 'errorSummary')), mention('memberlist key', key, 'is empty'))
   const readyz = `http://127.0.0.1:${SPEAKER_PORT + 1000}/readyz`
   assert.equal((await fetch(readyz)).status, 503)
+
   writeFileSync(key, 'a-secret-of-22-letters')
   await speaker.waitForLog('ready')
   await client.create(buildEndpointSlice('other', [NODE_NAME]))

@@ -15,6 +15,7 @@ import { createUpstreamChart, revertToMetallb } from '../../../e2e/take-over-fix
 import type { Manifest } from '../../../framework/apiserver/api-client.ts'
 import { type ApiServer, startApiServer } from '../../../framework/apiserver/api-server.ts'
 import { createScratchDirectory } from '../../../framework/apiserver/scratch-directory.ts'
+import { mention } from '../../../framework/mention.ts'
 import { renderParentChart } from '../../../packaging/parent-chart.ts'
 import { enforcePodSecurityByDefault, registerInstallAndUninstallTests } from './install-and-uninstall-suite.ts'
 
@@ -65,7 +66,7 @@ function buildWorkloadPods({ metadata, spec }: Manifest): object[] {
 for (const { name, values, parent, noticed = [] } of VALUES_CASES) {
   test(`the chart renders valid objects from values with ${name}`, () => {
     const text = parent ? renderParentChart(JSON.stringify({ metallb: values })) : renderChart(JSON.stringify(values))
-    const notices = [...text.matchAll(/^# (\S+) (?:has no effect|works;)/gm)].map(([, key = '']) => key)
+    const notices = [...text.matchAll(/^# (\S+) (?:has no effect|works)\b/gim)].map(([, key = '']) => key)
     assert.deepEqual(notices.toSorted(), noticed)
     const images = new Set(text.match(/(?<=^ +image: )[^:]+(?=:v0\.1\.)/gm))
     assert.deepEqual(images, new Set(['localhost/metallb-ts/controller', 'localhost/metallb-ts/speaker']))
@@ -137,18 +138,20 @@ for (const { limit, values = 'rbac.create=true', requests } of [
   })
 }
 
-const INSTALLED = /^metallb \S+ is installed in the namespace metallb-system\.\s+About your values:\s+.*plain HTTP.*$/
-
 test('the Helm notes suggest a pool only if none exists, and warn when metrics switch to HTTPS', () => {
   const plain = ['--set', 'prometheus.metricsPort=7472,image.registry=registry.example.org']
   assert.match(runHelmForNotes('install', 'metallb', CHART_DIRECTORY, ...plain), /kind: IPAddressPool/)
+
   const output = runHelmForNotes('upgrade', 'metallb', CHART_DIRECTORY, '--dry-run=server', '--reset-values')
-  assert.match(output, /upgrade with --set prometheus\.metricsPort=7472/)
+  assert.match(output, mention('HTTPS', '--set prometheus.metricsPort=7472'))
   assert.doesNotMatch(output, /IPAddressPool/)
-  assert.match(output, /image\.registry=.*\s+.*\s+helm get values metallb -n metallb-system --revision \d+$/m)
+  assert.match(output, /image\.registry=.*^helm get values metallb -n metallb-system --revision \d+$/ms)
+
   const metadata = { name: 'lan', namespace: 'metallb-system' }
   apply([{ apiVersion: 'metallb.io/v1beta1', kind: 'IPAddressPool', metadata, spec: { addresses: ['192.0.2.0/24'] } }])
-  assert.match(runHelmForNotes('install', 'metallb', CHART_DIRECTORY, '--dry-run=server', ...plain), INSTALLED)
+  const notes = runHelmForNotes('install', 'metallb', CHART_DIRECTORY, '--dry-run=server', ...plain)
+  assert.match(notes, mention('installed', 'namespace metallb-system', 'your values', 'plain HTTP'))
+  assert.equal(notes.split(/\n\s*/).length, 3, `the notes say nothing else:\n${notes}`)
 })
 
 test('the plugin reverts to the MetalLB 0.14 chart, which sets a caBundle field that a controller manages', async () => {

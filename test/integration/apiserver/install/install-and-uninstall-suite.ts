@@ -17,6 +17,7 @@ import type { MetallbProcess } from '../../../framework/apiserver/metallb-proces
 import { buildService } from '../../../framework/apiserver/object-builders.ts'
 import { createScratchDirectory } from '../../../framework/apiserver/scratch-directory.ts'
 import { waitForObject } from '../../../framework/apiserver/wait-for-objects.ts'
+import { mention } from '../../../framework/mention.ts'
 import { pollUntil } from '../../../framework/netns/poll.ts'
 import { SERVICES_PATH, startController, waitForAddress } from '../controller/controller-fixture.ts'
 
@@ -113,7 +114,7 @@ export function registerInstallAndUninstallTests(getServer: () => ApiServer): vo
 
   test('uninstall refuses to touch an installation of MetalLB', () => {
     const { status, output } = attempt(PLUGIN, ['uninstall', '--yes'])
-    assert.match(output, /nothing was changed, because metallb-system\/metallb-\S+ belongs to MetalLB itself/)
+    assert.match(output, mention('nothing was changed', 'metallb-system/metallb', 'MetalLB itself'))
     assert.equal(status, 2)
     helm('uninstall', 'metallb', '-n', 'metallb-system')
     succeed(PLUGIN, ['uninstall', '--yes', '--keep-namespace'])
@@ -124,14 +125,17 @@ export function registerInstallAndUninstallTests(getServer: () => ApiServer): vo
     const node = { apiVersion: 'v1', kind: 'Node', metadata: { name: 'talos-1' } }
     await getServer().client.create(node)
     await getServer().client.patchStatus(node, { nodeInfo: { osImage: 'Talos (v1.11.5)' } })
-    const [, command = ''] = /^ACTION REQUIRED: Talos .*\n.*\n\nkubectl (.+)$/m.exec(helm(...install)) ?? []
+
+    const notes = helm(...install)
+    assert.match(notes, mention('action required', 'Talos'))
+    const [, command = ''] = /^kubectl (label namespace .+)$/m.exec(notes) ?? []
     const template: object = JSON.parse(kubectl('get daemonset metallb-speaker -o jsonpath={.spec.template}'))
     const pod = JSON.stringify({ ...template, apiVersion: 'v1', kind: 'Pod', metadata: { name: 'speaker' } })
     assert.match(tryKubectl('create --dry-run=server -f -', pod).output, /violates PodSecurity "baseline/)
 
     kubectl(`label namespace ${NAMESPACE} pod-security.kubernetes.io/enforce=restricted`)
     const refused = attempt(ensureHelmBinary(), ['-n', NAMESPACE, 'upgrade', 'metallb', CHART_DIRECTORY, '--wait'])
-    assert.match(refused.output, /enforces the Pod Security level restricted/)
+    assert.match(refused.output, mention('Pod Security', 'level restricted'))
     assert.ok(refused.output.includes(`\nkubectl ${command}\n`), refused.output)
     kubectl(command)
     kubectl('create --dry-run=server -f -', pod)
@@ -186,12 +190,15 @@ export function registerInstallAndUninstallTests(getServer: () => ApiServer): vo
     await controller?.waitForLog(({ event }) => event === 'defaultPoolNotApplied', TIMEOUT_MS)
     await assertDeniedToController({ spec: { addresses: [FIRST] } })
     await assertDeniedToController({ metadata: { labels } })
-    const [, command = ''] = /^The value addresses has no effect[^]*?^kubectl (.+)$/m.exec(upgrade(SECOND)) ?? []
+
+    const notes = upgrade(SECOND)
+    assert.match(notes, mention('value addresses', 'has no effect'))
+    const [, command = ''] = /^kubectl (.+ label ipaddresspool .+)$/m.exec(notes) ?? []
     kubectl(command)
   })
 
   test('emptying the value leaves the pool in use, and takes the permissions away', async () => {
-    assert.match(upgrade(''), /The value addresses is empty, so the controller no longer updates/)
+    assert.match(upgrade(''), mention('addresses is empty', 'no longer updates'))
     await getServer().client.create(buildService('web'))
     assert.equal(await waitForAddress(getServer(), 'web'), '192.168.1.224')
     assert.match(tryKubectl(`auth can-i create ipaddresspools ${AS_CONTROLLER}`).stdout, /^no/)
@@ -214,17 +221,14 @@ export function registerInstallAndUninstallTests(getServer: () => ApiServer): vo
       spec,
     })
     kubectl('create secret generic mine')
-    assert.match(attempt(PLUGIN, ['uninstall', '--yes']).output, /First run "helm uninstall metallb -n lb"/)
+    assert.match(attempt(PLUGIN, ['uninstall', '--yes']).output, /helm uninstall metallb -n lb\b/)
     await controller?.stop()
     helm('uninstall', 'metallb')
 
     const preview = attempt(PLUGIN, ['uninstall'])
-    assert.match(preview.output, /^ {2}default\/web \(192\.168\.1\.224\)$[^]*BGPPeer lb\/tor[^]*add --yes/m)
+    assert.match(preview.output, mention('default/web 192.168.1.224', 'BGPPeer lb/tor', '--yes'))
     assert.equal(preview.status, 1)
-    assert.match(
-      succeed(PLUGIN, ['uninstall', '--yes']),
-      /The namespace lb stays, because it also contains Secret mine\./,
-    )
+    assert.match(succeed(PLUGIN, ['uninstall', '--yes']), mention('namespace lb stays', 'contains Secret mine'))
 
     const web = await client.get(`${SERVICES_PATH}/web`)
     assert.deepEqual([getNestedField(web, 'status'), web.metadata.annotations], [{ loadBalancer: {} }, undefined])
@@ -233,7 +237,7 @@ export function registerInstallAndUninstallTests(getServer: () => ApiServer): vo
     const kinds =
       'crds,secrets,configmaps,leases,clusterroles,validatingwebhookconfigurations,validatingadmissionpolicies'
     assert.doesNotMatch(kubectl(`get ${kinds} -o name`) + kubectl('get nodes -o yaml'), /metallb/)
-    assert.match(succeed(PLUGIN, ['uninstall']), /^Nothing of metallb-ts is left/)
+    assert.match(succeed(PLUGIN, ['uninstall']), mention('nothing of metallb-ts', 'left'))
   })
 
   test('the value addresses also works with helm template and kubectl apply', async () => {

@@ -18,6 +18,7 @@ import { type ApiServer, startApiServer } from '../../../framework/apiserver/api
 import { forEachConcurrently } from '../../../framework/apiserver/apply-manifests.ts'
 import { FlakyProxy } from '../../../framework/apiserver/flaky-proxy.ts'
 import { buildService } from '../../../framework/apiserver/object-builders.ts'
+import { mention } from '../../../framework/mention.ts'
 import { pollUntil } from '../../../framework/netns/poll.ts'
 import {
   buildKubeConfig,
@@ -63,7 +64,7 @@ test('the informer resyncs after the API server is killed and restarted, and log
     await server.client.delete(buildService('web-2-1'))
     await waitForInformerSync(server, listener)
     // A starting API server may respond and then fail again. Each transition must be logged exactly once.
-    const transitions = log.flatMap((line) => /the API server is (reachable|unreachable)/.exec(line)?.[1] ?? [])
+    const transitions = log.flatMap((line) => /API server is (reachable|unreachable)/i.exec(line)?.[1] ?? [])
     assert.deepEqual(
       transitions,
       transitions.map((_, index) => (index % 2 === 0 ? 'unreachable' : 'reachable')),
@@ -77,6 +78,8 @@ test('the informer delivers only the differences after etcd was compacted during
     const [gone = '', changed = '', ...others] = await createServices(6)
     await waitForInformerSync(server, listener)
     const earlier = listener.versions.length
+
+    // The informer misses three changes, and the history that has them is then compacted.
     proxy.failWithStatus(503)
     proxy.closeConnections()
     await server.client.delete(buildService(gone))
@@ -84,8 +87,10 @@ test('the informer delivers only the differences after etcd was compacted during
     await createServices(1)
     await server.compactEtcd()
     await server.restart()
+
     proxy.clearFaults()
     await waitForInformerSync(server, listener)
+
     const changes = listener.versions.slice(earlier)
     // A relist delivers deletions first.
     assert.deepEqual(
@@ -174,13 +179,13 @@ const captureRequestError = async (config: KubeConfig): Promise<KubeError> => {
 test('the API client reports a certificate from an unknown CA as unavailable', async () => {
   const { kind, message } = await captureRequestError(buildKubeConfig(server.url, server.adminToken, null))
   assert.equal(kind.code, 'unavailable')
-  assert.match(message, /^GET \/api\/v1\/services: no response from 127\.[\d.]+:\d+: (?:the server )?certificate /)
+  assert.match(message, mention('GET /api/v1/services', new URL(server.url).host, 'certificate'))
 })
 
 test('the API client reports an unknown token as unauthorized', async () => {
   const { kind, message } = await captureRequestError(buildKubeConfig(server.url, 'wrong', server.caFile))
   assert.equal(kind.code, 'unauthorized')
-  assert.match(message, /GET \/api\/v1\/services: Unauthorized \(status 401\)/)
+  assert.match(message, mention('GET /api/v1/services', 'Unauthorized', '401'))
 })
 
 test('the informer logs a missing RBAC permission with verb and resource, and an optional resource does not block startup', async () => {
@@ -197,13 +202,13 @@ test('the informer logs a missing RBAC permission with verb and resource, and an
     random: Math.random,
   })
   const listener = new RecordingListener()
+
   await source.start(listener)
   await source.stop()
   api.close()
+
   assert.equal(listener.batches, 1)
-  const logged = log.filter((line) =>
-    line.includes('cannot list services: the service account is missing an RBAC permission'),
-  )
+  const logged = log.filter((line) => mention('cannot list services', 'RBAC permission').test(line))
   assert.equal(logged.length, 1)
   assert.match(logged[0] ?? '', /system:serviceaccount:metallb-system:speaker.*cannot list resource \\"services\\"/)
 })

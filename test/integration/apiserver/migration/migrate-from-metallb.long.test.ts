@@ -209,14 +209,18 @@ test('the controller adopts Services from MetalLB without writing them, even if 
   }
   const found = await snapshotVersions()
   const since = server.readAuditEvents().length
+
   const controller = await runLeader()
   // After this delay the controller checks why no speaker reports the BGP Services. It must find no reason.
   await sleep(NOT_ANNOUNCED_GRACE_MS + 3000)
+
   // Pools are patched with the fields for `kubectl get`, which MetalLB does not write.
   const pools = Object.keys(METALLB_POOL_COUNTERS).map((name) => `patch ipaddresspools ${name}`)
   const expected = ['patch configmaps metallb-last-valid', ...pools]
   assert.deepEqual(listControllerWrites(server, since).toSorted(), expected.toSorted())
   assert.deepEqual(await snapshotVersions(), found)
+
+  // A new Service gets a free address, and the others keep theirs.
   await server.client.create(buildService('new'))
   assert.equal(await waitForAddress(server, 'new'), '203.0.113.0')
   const { items } = await server.client.list(SERVICES_PATH)
@@ -234,6 +238,7 @@ test('the controller adopts Services from MetalLB without writing them, even if 
       name,
     )
   }
+
   assert.equal(await controller.stop(), 0)
 })
 
@@ -267,6 +272,7 @@ test('on the objects exported as in the migration guide, metallb check reports t
     },
     buildMetallbObject('BGPPeer', 'tor', fields, 'v1beta2'),
   ])
+
   const guide = readFileSync(join(ROOT, 'docs/tutorials/migrate-from-metallb.md'), 'utf8')
   const [, block = ''] = /```sh\n([^`]*bin\/metallb check [^`]*)```/.exec(guide) ?? []
   const cwd = createScratchDirectory('switch')
@@ -274,6 +280,7 @@ test('on the objects exported as in the migration guide, metallb check reports t
   const path = `${dirname(server.kubectl)}:${process.env['PATH']}`
   const env = { ...process.env, PATH: path, KUBECONFIG: server.kubeconfig }
   const { stdout, stderr } = spawnSync('bash', ['-c', block], { cwd, env, encoding: 'utf8' })
+
   assert.match(stdout, /: error: ConfigMap bgpextras .*\[bgpExtrasUnsupported\]/, stderr)
   assert.doesNotMatch(stdout, /unknownSecret/)
   assert.match(stdout, /192\.0\.2\.77/, 'the output shows that the Services were read')

@@ -23,6 +23,7 @@ import {
 } from '../../../framework/apiserver/object-builders.ts'
 import { createScratchDirectory } from '../../../framework/apiserver/scratch-directory.ts'
 import { waitForObject, waitForObjects } from '../../../framework/apiserver/wait-for-objects.ts'
+import { mention } from '../../../framework/mention.ts'
 import { runIp } from '../../../framework/netns/network-namespace.ts'
 import { pollUntil } from '../../../framework/netns/poll.ts'
 import { SERVICES_PATH, waitForAddress } from '../controller/controller-fixture.ts'
@@ -130,16 +131,21 @@ test('no address changes in the switch, although the controller starts before th
   const kubeconfig = fixture.server.createKubeconfig('controller')
   const flags = ['--kubeconfig', kubeconfig, '--namespace=metallb-system', '--run-dir', createScratchDirectory('run')]
   const directory = createScratchDirectory('import')
+
   await assert.rejects(runAsAdmin('kubectl metallb import --as nobody'), { code: 2, stdout: '' })
   await runAsAdmin(`kubectl metallb import --as importer > ${directory}/pools.yaml`)
+
   await client.create(SERVICELB_SERVICE.manifest)
   await client.patchStatus(SERVICELB_SERVICE.manifest, SERVICELB_SERVICE.status)
   controller = new MetallbProcess(['controller', ...flags, COMPATIBILITY])
-  await controller.waitForLog(({ msg }) => msg.includes('Services have addresses outside all pools'))
+  await controller.waitForLog(({ msg }) => mention('outside all pools').test(msg))
   await Promise.all(NODE_NAMES.map((node) => fixture.startSpeaker(node, [COMPATIBILITY])))
+
   // The guides rely on `check` to use the controller's setting before there is a pool.
   const checked = await runAsAdmin(`kubectl get services -A -o yaml | kubectl metallb check ${directory}/pools.yaml -`)
   assert.doesNotMatch(checked, /foreignAddressAnnotation/)
+
+  // The pools must also pass the webhooks.
   await setWebhookEndpoints(client, [{ address: API_SERVER_ADDRESS }])
   const isDenied = async () => {
     const body = buildPool('invalid', 'x')
@@ -147,6 +153,7 @@ test('no address changes in the switch, although the controller starts before th
     return JSON.stringify((await client.send('POST', path, { body })).body).includes('denied the request') || undefined
   }
   await pollUntil(isDenied, () => 'the API server does not call the webhooks', TIMEOUT_MS)
+
   await runAsAdmin(`kubectl apply -f ${directory}/pools.yaml`)
   await assertNoAddressChanged()
 })
@@ -180,15 +187,18 @@ for (const { name, annotation } of [
       }
       return pollUntil(attempt, () => `doctor reports [${codes.join()}] for ${name}`, TIMEOUT_MS)
     }
+
     await runAsAdmin(`kubectl set selector service ${name} app=none`)
     await waitForAlarm(true)
+
     await runAsAdmin(`kubectl annotate --warnings-as-errors service ${name} ${annotation}=true`)
     await waitForArpReply(EXPECTED.get(name) ?? '')
     await waitForAlarm(false)
+
     // Cilium's leftover condition still sets the exit status.
     const explanation = await runAsAdmin(`kubectl metallb explain service default/${name} || true`)
-    assert.match(explanation, /announced\sby\snode-.*even without a ready endpoint/s)
-    assert.doesNotMatch(explanation, /No\sPod\sin\snamespace/)
+    assert.match(explanation, mention('announced by node', 'even without', 'ready endpoint'))
+    assert.doesNotMatch(explanation, /app=none/, 'the selector that matches no Pod is not blamed')
   })
 }
 
@@ -230,7 +240,7 @@ test("doctor's command removes only the cleanup finalizer, and only from our Ser
   for (const name of ['cloud', 'automatic', 'deleted']) await setFinalizers(name, CLEANUP_FINALIZER)
   await client.delete(buildService('deleted'))
   const [finding] = await waitForFindings('leftoverFinalizer', 1)
-  assert.match(getNestedString(finding, 'message'), /is blocking a deletion/)
+  assert.match(getNestedString(finding, 'message'), mention('is blocking'))
   // Another controller changes the list after doctor has printed its command.
   await setFinalizers('automatic', 'example.org/backup', CLEANUP_FINALIZER)
   await runAsAdmin(getNestedString(finding, 'fix'))

@@ -13,6 +13,7 @@ import { CHART_DIRECTORY, ensureHelmBinary, runHelm } from '../../../../tools/ge
 import { createUpstreamChart } from '../../../e2e/take-over-fixture.ts'
 import { type ApiServer, startApiServer } from '../../../framework/apiserver/api-server.ts'
 import { createScratchDirectory } from '../../../framework/apiserver/scratch-directory.ts'
+import { mention } from '../../../framework/mention.ts'
 
 const PLUGIN = join(import.meta.dirname, '../../../../bin/kubectl-metallb')
 const NAMESPACE = 'metallb-system'
@@ -110,18 +111,18 @@ test('revert-to-metallb refuses overlapping pools, lists the losses, and leaves 
   createPool('office', { addresses: ['192.0.2.128/25'] })
   const { status, stdout, stderr } = runPlugin(...revertArgs, '--yes')
   assert.equal(status, 1, stderr)
-  assert.match(stdout, /MetalLB 0\.14\.9 in frr BGP mode.*pool office overlaps.*spec\.retainFor is dropped/s)
+  assert.match(stdout, mention('MetalLB 0.14.9', 'frr BGP mode', 'pool office overlaps', 'spec.retainFor is dropped'))
   assert.equal(JSON.parse(helm('history', 'metallb', '-o', 'json')).length, 1)
   kubectl('delete', 'ipaddresspool', 'office')
 })
 
 test("revert-to-metallb keeps the speakers until MetalLB's controller is ready, and status names the revert", () => {
   const { status, stderr } = runPlugin(...revertArgs, '--yes')
-  assert.match(stderr, /timed out .* MetalLB's controller.*still runs on node-1/s)
+  assert.match(stderr, mention('timed out', "MetalLB's controller", 'runs on node-1'))
   assert.equal(status, 2)
   assert.equal(kubectl('get', 'pods', '-o', 'name'), 'pod/old\n')
   const report = runPlugin('status')
-  assert.match(report.stderr, /a revert to MetalLB is in progress in namespace metallb-system/)
+  assert.match(report.stderr, mention('revert to MetalLB', 'in progress', 'namespace metallb-system'))
   assert.equal(report.status, 2)
 })
 
@@ -135,20 +136,23 @@ test('revert-to-metallb resumes, and stops at a node whose speaker does not retu
   })
   createPod('controller', 'Deployment', 'metallb-controller')
   const { status, stderr } = runPlugin(...revertArgs)
-  assert.match(stderr, /timed out .* node node-1: MetalLB's speaker is not ready/)
+  assert.match(stderr, mention('timed out', 'node node-1', "MetalLB's speaker", 'not ready'))
   assert.equal(status, 2)
   assert.equal(kubectl('get', 'pods', '-o', 'name'), 'pod/controller\n')
 })
 
 test('revert-to-metallb finishes once the node announces, and its commands remove the leftovers', () => {
   createLayer2Status('l2-new', createSpeakerPod('new'))
+
   const { status, stdout, stderr } = runPlugin(...revertArgs, '--', '--description', 'back to MetalLB')
+
   assert.equal(status, 0, stderr)
-  assert.match(stdout, /^node-1: .*it announces 1 Service on Layer 2$/m)
+  assert.match(stdout, mention('node-1', 'announces 1 Service', 'Layer 2'))
   assert.equal(JSON.parse(helm('history', 'metallb', '-o', 'json')).at(-1).description, 'back to MetalLB')
   const { metadata, spec } = getJson('daemonset', 'metallb-speaker')
   assert.equal(spec.updateStrategy.type, 'RollingUpdate')
   assert.equal(metadata.annotations['metallb.io/revert-to-metallb'], undefined)
+
   const env = { HOME: directory, PATH: `${dirname(server.kubectl)}:${process.env['PATH']}` }
   for (const command of stdout.match(/^ +kubectl .*/gm) ?? []) execFileSync('sh', ['-c', command], { env })
   assert.doesNotMatch(kubectl('get', 'crds,secrets', '-o', 'name'), /addressreservations|globalservices|bgp-passwords/)

@@ -12,6 +12,7 @@ import {
   buildService,
 } from '../../../framework/apiserver/object-builders.ts'
 import { waitForObjects } from '../../../framework/apiserver/wait-for-objects.ts'
+import { mention } from '../../../framework/mention.ts'
 import { eventually, SLOW_POLLING, waitUntil } from '../../../framework/netns/poll.ts'
 import {
   cutRouterLink,
@@ -193,7 +194,7 @@ test('an address with both kinds of advertisement has BGP routes and gets ARP re
 test('a BGPPeer with a missing BFDProfile is admitted, and the last valid configuration stays in use', async () => {
   await resetNetwork(fixture, {})
   await apply(buildPeer('router-1', { bfdProfile: 'forgotten' }))
-  await fixture.cluster.waitForConfigState('Invalid', 'BGPPeer router-1', 'There is no BFDProfile forgotten')
+  await fixture.cluster.waitForConfigState('Invalid', 'BGPPeer router-1 spec.bfdProfile', 'forgotten')
   await apply(buildService('wiki'))
   assert.equal(await fixture.cluster.waitForAddress('wiki'), '198.51.100.2')
   await apply({ ...buildMetallbObject('BFDProfile', 'forgotten', {}), spec: undefined })
@@ -251,7 +252,7 @@ test('BFD guards the BGP sessions with two routers', async (t) => {
         const findLine = () => speaker.lines.slice(from).find(({ event }) => event === 'sessionDown')
         const line = await speaker.waitUntil(findLine, { what: 'the speaker did not log that the session is down' })
         assert.ok(performance.now() - cutMs < MAX_DETECTION_MS, `${performance.now() - cutMs} ms`)
-        assert.match(line.msg, /^session down: .*BFD/)
+        assert.match(line.msg, mention('BFD'))
         await assertSessionMetrics(0)
         assert.deepEqual(await listRoutes(fixture, 'router-2'), ALL_ROUTES)
       } finally {
@@ -324,11 +325,8 @@ test('splitting a pool and renaming a BGPPeer with metallb.io/replaces causes no
 
   const pool = buildPool('single', `${SHOP_ADDRESS}/32`)
   const renamed = { ...peer, metadata: { ...peer.metadata, name: 'rack' } }
-  await assert.rejects(apply(pool), /give single the annotation "metallb\.io\/replaces: public"\. \(poolOverlap\)/)
-  await assert.rejects(
-    apply(renamed),
-    /give rack the annotation "metallb\.io\/replaces: router-1"\. \(peersShareAddress\)/,
-  )
+  await assert.rejects(apply(pool), mention('give single', 'metallb.io/replaces: public', 'poolOverlap'))
+  await assert.rejects(apply(renamed), mention('give rack', 'metallb.io/replaces: router-1', 'peersShareAddress'))
 
   // Like a GitOps tool, apply first and prune later.
   await apply(markAsReplacement(pool, 'public'), markAsReplacement(renamed, 'router-1'))

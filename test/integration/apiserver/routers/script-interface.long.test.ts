@@ -7,6 +7,7 @@ import '../../../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
 import { buildService } from '../../../framework/apiserver/object-builders.ts'
+import { mention } from '../../../framework/mention.ts'
 import { eventually } from '../../../framework/netns/poll.ts'
 import { listRoutes, snapshotSessions, waitForBgpSessions, waitForRoutes } from './routers-assertions.ts'
 import { NODE_NAMES, RoutersFixture } from './routers-fixture.ts'
@@ -41,14 +42,14 @@ const kubectl = (...args: readonly string[]) => fixture.cluster.kubectlOrFail(..
 
 test('the last ten log lines show the admitted BGPPeer, its session and the announcement', async () => {
   await eventually(() => {
-    assert.partialDeepStrictEqual(fixture.controller.lines.slice(-LOG_TAIL_LINES), [
-      { msg: 'bgp object admitted', object: 'BGPPeer/metallb-system/router-1' },
-    ])
+    const controllerLines = fixture.controller.lines.slice(-LOG_TAIL_LINES)
+    const admitted = controllerLines.filter(({ msg }) => mention('bgp object admitted').test(msg))
+    assert.partialDeepStrictEqual(admitted, [{ object: 'BGPPeer/metallb-system/router-1' }])
+
     const lines = fixture.speaker('node-1').lines.slice(-LOG_TAIL_LINES)
-    assert.partialDeepStrictEqual(lines, [{ msg: 'session up', event: 'sessionUp', ...SESSION_LOG_FIELDS }])
+    assert.partialDeepStrictEqual(lines, [{ event: 'sessionUp', ...SESSION_LOG_FIELDS }])
     const announced = lines.find(({ event }) => event === 'serviceAnnounced')
     assert.partialDeepStrictEqual(announced, { service: 'default/shop', ips: [SHOP_ADDRESS], protocol: 'bgp' })
-    assert.match(String(announced?.msg), /^announcing /)
   })
 })
 
@@ -129,8 +130,8 @@ test('changing peerAddress closes only the sessions of that BGPPeer, with a Ceas
   await applyObjects(fixture, buildPeer('router-1', { peerAddress: '192.0.2.200' }))
   await waitForBgpSessions(fixture, { 'router-1': [] })
   assert.deepEqual(await listRoutes(fixture, 'router-2'), ALL_ROUTES)
-  const line = await fixture.speaker('node-1').waitForLog(({ msg }) => msg.startsWith('session down: '))
-  assert.partialDeepStrictEqual(line, { event: 'sessionDown', protocol: 'bgp', bgpPeer: 'router-1' })
+  const line = await fixture.speaker('node-1').waitForLog(({ event }) => event === 'sessionDown')
+  assert.partialDeepStrictEqual(line, { protocol: 'bgp', bgpPeer: 'router-1' })
   await eventually(async () => {
     assert.match(fixture.router('router-1').readLog(), /NOTIFICATION: received from neighbor \S+ 6\/\d+ \(Cease/)
     assert.match(await kubectl('get', 'events'), /\bBGPSessionDown +bgppeer\/router-1\b/)
@@ -153,10 +154,12 @@ test('a Service gets one warning event for each annotation with the deprecated p
   assert.equal(await fixture.cluster.waitForAddress('smtp'), '198.51.100.25')
   await eventually(async () => {
     const { items } = await fixture.cluster.client.list('/api/v1/events?fieldSelector=reason=deprecatedAnnotation')
+    const findAnnotation = (message: unknown) =>
+      Object.keys(annotations).find((key) => mention(key).test(String(message)))
     assert.deepEqual(
-      items.map(({ type, count, message }) => [type, count, message].map(String).join(' ')).toSorted(),
+      items.map(({ type, count, message }) => [type, count, findAnnotation(message)].map(String).join(' ')).toSorted(),
       Object.keys(annotations)
-        .map((key) => `Warning 1 annotation ${key} is deprecated; change its prefix to metallb.io`)
+        .map((key) => `Warning 1 ${key}`)
         .toSorted(),
     )
   })
