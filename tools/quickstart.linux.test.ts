@@ -86,7 +86,11 @@ const ERROR_CASES: readonly Case[] = [
   { name: 'an abbreviated range', args: withAddresses('192.168.1.240-250'), output: /neither a range/ },
   { name: 'an octet above 255', args: withAddresses(`${RANGE},10.0.0.256/32`), output: /"10.0.0.256\/32" is neither/ },
   { name: 'a reversed range', args: withAddresses('10.0.0.9-10.0.0.1'), output: /ends before it starts/ },
-  { name: "a CIDR with a node's address", args: withAddresses('192.168.1.12/30'), output: /contains 192.168.1.12,/ },
+  {
+    name: "a CIDR with a node's address",
+    args: withAddresses('192.168.1.12/30'),
+    output: /^quickstart: .* contains 192.168.1.12, the address of a node; choose unused addresses$/m,
+  },
   { name: 'a machine without Helm', missing: 'helm', output: /helm is not installed/ },
   { name: 'a machine without a container engine', missing: 'docker', output: /no container engine/ },
   { name: 'the kind mode without kind', args: [], missing: 'kind', output: /kind is not installed/ },
@@ -98,7 +102,11 @@ const ERROR_CASES: readonly Case[] = [
   { name: 'a 32-bit node', overrides: { kubectl: `*'get nodes'*) echo pi arm True;;` }, output: /pi \(arm\)/ },
   { name: 'a node that is down', overrides: { kubectl: `*'get nodes'*) echo a amd64 Unknown;;` }, output: /not Ready/ },
   { name: 'a user with few permissions', overrides: { kubectl: '*can-i*) exit 1;;' }, output: /not a cluster admin/ },
-  { name: 'a release with other values', overrides: { helm: withRelease('null') }, output: /exists with other values/ },
+  {
+    name: 'a release with other values',
+    overrides: { helm: withRelease('null') },
+    output: /^quickstart: the Helm release metallb in metallb-system exists with other values .* left alone$/m,
+  },
   {
     name: 'its own release with other addresses',
     overrides: { helm: withRelease(OWN_VALUES.replace(RANGE, '192.168.1.230/32')) },
@@ -115,7 +123,7 @@ const ERROR_CASES: readonly Case[] = [
       helm: withRelease(OWN_VALUES),
       kubectl: `*daemonsets*) echo 'metallb-system/metallb-speaker  metallb x'; echo 'lb/speaker   quay.io/metallb/speaker:v1';;`,
     },
-    output: /left alone:\n {2}lb\/speaker\n/,
+    output: /^quickstart: MetalLB or metallb-ts already runs in this cluster, so it is left alone:\n {2}lb\/speaker\n/m,
   },
   {
     name: "a user's pool named default, which would take the place of --addresses",
@@ -127,6 +135,11 @@ const ERROR_CASES: readonly Case[] = [
     overrides: { kubectl: FOREIGN_SERVICES },
     output:
       /would replace their addresses:\n {2}shop\/web \(203\.0\.113\.7\)\n {2}shop\/api \(lb\.example\.org\)\n {2}To /,
+  },
+  {
+    name: 'to lower a Pod Security level',
+    overrides: { kubectl: '*pod-security*) echo baseline;;' },
+    output: /^quickstart: the namespace \S+ enforces the Pod Security level 'baseline', which rejects the speakers$/m,
   },
   {
     name: 'a chart that Helm rejects',
@@ -150,7 +163,7 @@ const OUTCOMES: readonly (Case & { status: number })[] = [
     status: 0,
     output: /This machine is a node/,
   },
-  { name: 'shows that the address answers ping', status: 0, output: /192\.168\.1\.240 also answers ping/ },
+  { name: 'shows that the address answers ping', status: 0, output: /^192\.168\.1\.240 also answers ping\.$/m },
   {
     name: 'succeeds if only the ping gets no reply',
     overrides: { ping: '*) exit 1;;' },
@@ -173,7 +186,8 @@ const OUTCOMES: readonly (Case & { status: number })[] = [
     name: 'falls back to a Pod without curl',
     missing: 'curl',
     status: 3,
-    output: /curl is not installed\nIt answers a Pod/,
+    output:
+      /^The Service was not reached from this machine: curl is not installed\nIt answers a Pod .* can reach it\.$/m,
   },
   {
     name: 'fails if the Service answers nobody',
@@ -198,7 +212,7 @@ const OUTCOMES: readonly (Case & { status: number })[] = [
     args: [...REGISTRY_ARGS, '--take-over'],
     overrides: { kubectl: FOREIGN_SERVICES },
     status: 0,
-    output: /The Service answers/,
+    output: /^The Service answers at http:\S+\. Observed from this machine \(192\.168\.1\.100\)\.$/m,
   },
   {
     name: 'puts an IPv6 address in brackets',

@@ -218,7 +218,8 @@ const ADMISSION_CASES: readonly Readonly<{ object: KubeObject; expected: RegExp 
   { object: reservation('a', { pool: 'p' }), expected: /^$/ },
   {
     object: reservation('a', { addresses: ['192.0.2.1/32'] }),
-    expected: /^refused: .*"192.0.2.1\/32" is not an IP address/,
+    expected:
+      /^refused: .*"192.0.2.1\/32" is not an IP address\. Write an address such as 192\.0\.2\.10\.(?: \(\w+\))?$/,
   },
   {
     object: reservation('a', { addresses: ['192.0.2.1', '192.0.2.2'] }),

@@ -355,9 +355,13 @@ test('runDoctorChecks passes no check of the speakers or their sessions while no
   )
 })
 
-for (const { probed, expected } of [
+for (const { probed, expected, notChecked = [] } of [
   { probed: [], expected: 'notApplicable' },
-  { probed: ['timeout', 'refused'], expected: 'notApplicable' },
+  {
+    probed: ['timeout', 'refused'],
+    expected: 'notApplicable',
+    notChecked: ['Target ports are not verified: the controller cannot reach the Pods.'],
+  },
   { probed: ['open', 'timeout'], expected: 'passed' },
   { probed: ['open', 'undeclared'], expected: 'failed' },
 ] as const) {
@@ -365,9 +369,21 @@ for (const { probed, expected } of [
     const ports = probed.map((result) => ({ target: 80, result }))
     const backends = new Map([[WEB.service, { selector: {}, pods: [], isComplete: true, ports }]])
     const { checks } = runDoctorChecks(buildSnapshot(HEALTHY, { backends }), DOCTOR_CHECKS)
-    assert.equal(checks.find(({ subject }) => subject === 'Target ports')?.result, expected)
+    const check = checks.find(({ subject }) => subject === 'Target ports')
+    assert.deepEqual([check?.result, check?.notChecked], [expected, notChecked])
   })
 }
+
+test('the check of ARP/NDP replies lists a Service as not checked if only its owner has probed it', () => {
+  const l2Probe = { ok: 0, failed: 0, unverified: 1, pending: 0, warnings: [] }
+  const snapshot = buildSnapshot(HEALTHY, { services: [{ ...WEB, check: 'unverified' }] })
+
+  const { checks } = runDoctorChecks({ ...snapshot, overview: { ...snapshot.overview, l2Probe } }, DOCTOR_CHECKS)
+
+  assert.deepEqual(checks.find(({ subject }) => subject === 'ARP/NDP replies')?.notChecked, [
+    `No other speaker has checked the ARP/NDP replies for ${WEB.service}.`,
+  ])
+})
 
 for (const { containers, expected } of [
   { containers: ['speaker'], expected: 'notApplicable' },

@@ -75,21 +75,34 @@ test("the client of the nftables agent does not accumulate a Service's removed p
   assert.deepEqual(await readCommit(), ['whole', 3000])
 })
 
-test('the client of the nftables agent names an enabled table if the removal of the others fails too', async (t) => {
-  const socketPath = `\0metallb-${randomUUID()}`
-  const report = Buffer.concat([Buffer.of(5)], AGENT_STATUS_REPORT_BYTES)
-  for (const index of AGENT_TABLES.keys()) report.writeUInt16BE(constants.errno.EPERM, 48 + 2 * index)
-  const server = createServer((socket) => socket.end(report)).listen(socketPath)
-  const failure = Promise.withResolvers<string>()
-  const client = new NftablesAgentClient({
-    socketPath,
-    tables: ['ping'],
-    clock,
-    onChange: (state) => state.code === 'failing' && failure.resolve(state.reason),
+for (const { error, remediation } of [
+  {
+    error: 'EPERM',
+    remediation: 'Give the container "nftables-agent" the capability NET_ADMIN, outside of a user namespace.',
+  },
+  { error: 'EPROTONOSUPPORT', remediation: 'Load the kernel module nf_tables.' },
+  {
+    error: 'ENOENT',
+    remediation:
+      'Load the kernel modules of nftables for ct, fib, hash, limit, nat and reject. Connection retry also needs CONFIG_NF_CONNTRACK_TIMEOUT, and redispatch the modules nft_numgen, sch_ingress, cls_bpf and act_mirred.',
+  },
+] as const) {
+  test(`the client of the nftables agent explains ${error} for an enabled table if the removal of the others fails too`, async (t) => {
+    const socketPath = `\0metallb-${randomUUID()}`
+    const report = Buffer.concat([Buffer.of(5)], AGENT_STATUS_REPORT_BYTES)
+    for (const index of AGENT_TABLES.keys()) report.writeUInt16BE(constants.errno[error], 48 + 2 * index)
+    const server = createServer((socket) => socket.end(report)).listen(socketPath)
+    const failure = Promise.withResolvers<string>()
+    const client = new NftablesAgentClient({
+      socketPath,
+      tables: ['ping'],
+      clock,
+      onChange: (state) => state.code === 'failing' && failure.resolve(state.reason),
+    })
+    t.after(() => {
+      client.close()
+      server.close()
+    })
+    assert.equal(await failure.promise, `The nftables agent cannot write its ping rules (${error}). ${remediation}`)
   })
-  t.after(() => {
-    client.close()
-    server.close()
-  })
-  assert.match(await failure.promise, /cannot write its ping rules \(EPERM\)/)
-})
+}

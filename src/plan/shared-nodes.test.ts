@@ -215,7 +215,7 @@ test('checkAnyNodeAnnounces suggests Pod affinity to a sharer that is left out, 
   )
   assert.match(
     statuses[1]?.message ?? '',
-    new RegExp(`^default/s8 is not announced, [^/]* limited to ${B}, [^/]* Use Pod affinity`),
+    new RegExp(`^default/s8 is not announced, [^/]* limited to ${B}, [^/]* Use Pod affinity [^/]* same nodes\\.$`),
   )
 })
 

@@ -153,7 +153,8 @@ const UNCHANGED_CASES: readonly UnchangedCase[] = [
       api.put(DAEMON_SETS, { metadata: { namespace, name: 'lb-speaker', labels: OUR_LABELS, annotations } })
     },
     status: 2,
-    output: /First run "helm uninstall lb -n metallb-system"/,
+    output:
+      /^error: nothing was changed, because metallb-ts is still installed \(.*lb-speaker\)\. First run "helm uninstall lb -n metallb-system"$/m,
   },
   {
     name: "while a tenant's workload has our labels, without repeating its annotations",

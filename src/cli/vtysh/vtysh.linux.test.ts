@@ -369,7 +369,8 @@ const ERROR_CASES: readonly Readonly<{ name: string; args: readonly string[]; ex
   {
     name: 'an unknown command',
     args: ['-c', 'show running-config'],
-    expected: /^vtysh: unknown command "show running-config"; supported commands: "show bgp summary", /,
+    expected:
+      /^vtysh: unknown command "show running-config"; supported commands: "show bgp summary", .* for JSON output\n$/,
   },
   {
     name: 'a missing -c flag',

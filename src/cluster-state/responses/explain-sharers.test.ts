@@ -55,7 +55,7 @@ for (const { name, announcer, isReadable, expected } of [
     const { steps } = await explain(sources, { kind: 'service', name: 'shop/a', nowMs: 0 })
     const facts = steps.flatMap((step) => step.facts)
     const text = facts.map((fact) => fact.text).join('\n')
-    assert.match(text, /shared by shop\/a and shop\/b/)
+    assert.match(text, /\bshared by shop\/a and shop\/b \(oldest first\), so the same nodes must announce them all$/m)
     assert.match(text, expected)
     assert.deepEqual(
       facts.filter(({ ok }) => ok === false),

@@ -6,7 +6,12 @@ import { buildControlPlaneStatus, VIP } from '../../../test/framework/builders/c
 import { type BackendState, MAX_CONTROL_PLANE_NODES } from '../../model/node/control-plane.ts'
 import { diagnoseControlPlane } from './findings.ts'
 import { type ControlPlaneStatus, parseControlPlaneStatus } from './status.ts'
-import { type ControlPlaneObservation, formatControlPlaneHeadline, summarizeControlPlane } from './summary.ts'
+import {
+  type ControlPlaneObservation,
+  formatControlPlaneBackends,
+  formatControlPlaneHeadline,
+  summarizeControlPlane,
+} from './summary.ts'
 
 type Overrides = Partial<ControlPlaneStatus>
 const observe = (node: string, overrides: Overrides = {}) => ({
@@ -153,4 +158,12 @@ test('parseControlPlaneStatus bounds lists and messages', () => {
     problems: [{ code: 'portInUse', message: 'x'.repeat(5000) }],
   })
   assert.deepEqual([parsed?.members.length, parsed?.problems[0]?.message.length], [MAX_CONTROL_PLANE_NODES, 1000])
+})
+
+test('formatControlPlaneBackends names the state of an API server and the nodes that use it', () => {
+  const backends = [{ address: '192.0.2.101', node: 'cp-1', state: 'Ready', isSelected: true }] as const
+
+  const lines = formatControlPlaneBackends(summarizeControlPlane(VIP, observeBoth({ backends })))
+
+  assert.deepEqual(lines, ['API server 192.0.2.101 (cp-1)  Ready, used by cp-1 and cp-2'])
 })

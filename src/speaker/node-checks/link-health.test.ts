@@ -39,7 +39,11 @@ function startChecks(
 for (const { name, losses, expected } of [
   { name: 'no peer', losses: [], expected: /^$/ },
   { name: 'a few losses to the only peer', losses: [5], expected: /^$/ },
-  { name: 'losses to the only peer', losses: [6], expected: /^The link of n0 or z loses/ },
+  {
+    name: 'losses to the only peer',
+    losses: [6],
+    expected: /^The link of n0 or z loses packets between these nodes\. Packet loss .* "ip -s link"\.$/,
+  },
   { name: 'losses to both peers', losses: [3, 9], expected: /^The link of z loses/ },
   { name: 'losses to one of two peers', losses: [15, 2], expected: /^$/ },
   { name: 'losses to three of five peers', losses: [6, 6, 6, 0, 0], expected: /^$/ },
@@ -94,4 +98,15 @@ test('the link health check ignores a dead gateway of an IP family that no pool 
   const { clock, reports } = startChecks([], (ms) => ms, POOLS.slice(0, 1))
   await clock.advance(100_000)
   assert.deepEqual(reports, [])
+})
+
+test('the link health check names a dead gateway and its interface', async () => {
+  const { clock, reports } = startChecks([], (ms) => ms)
+
+  await clock.advance(100_000)
+
+  assert.equal(
+    reports[0]?.[0]?.message,
+    'The default gateway fe80::1 on eth0 does not answer ARP/NDP. Replies that take the default route do not reach their clients. Correct that route, or repair the router.',
+  )
 })

@@ -73,7 +73,8 @@ const SUCCESSOR_CASES = [
     name: 'is out of reach',
     successor: 'noPeerOnLink',
     owner: ['ok'],
-    notChecked: /shop\/web through b after a failover: .*no ARP or NDP reply/,
+    notChecked:
+      /^There is no probe result for shop\/web through b after a failover: .*no ARP or NDP reply from that node\.$/,
   },
 ]
 for (const { name, successor, owner, failing = [], notChecked = /^$/ } of SUCCESSOR_CASES) {
@@ -97,7 +98,7 @@ test('probeClusterDataPaths names the first paths that connected, and has no rem
   const { remark } = await probeCluster('ok', ['ok'], ['ns/a', 'ns/b', 'ns/c', 'ns/d'])
   assert.match(
     remark ?? '',
-    /^--probe reached ns\/a \(192\.0\.2\.1 port 80\) from b through a, ns\/b .*, ns\/c .* and 1 more\. It also reached 4 ports through the nodes/,
+    /^--probe reached ns\/a \(192\.0\.2\.1 port 80\) from b through a, ns\/b .*, ns\/c .* and 1 more\. It also reached 4 ports through the nodes that would take over after a failure\.$/,
   )
   assert.equal((await probeCluster('ok', ['pending'])).remark, null)
 })

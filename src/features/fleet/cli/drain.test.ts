@@ -102,3 +102,14 @@ test('fleet drain does not report success when run again while its drain leaves 
     assert.equal(context.stdout, 'outage   d/shop: no cluster serves\n')
   }
 })
+
+test('fleet drain --dry-run lists the GlobalServices that the cluster serves', async () => {
+  const context = createContext({}, [{ status: { traffic: 'a,b', message: 'clusters a and b serve the traffic' } }])
+
+  assert.equal(await context.run(() => runFleetDrain(context, 'a', { dryRun: 'client' })), 0)
+
+  assert.equal(
+    context.stdout,
+    'drain    d/shop: clusters a and b serve the traffic\nCluster a would be drained (dry run)\n',
+  )
+})

@@ -39,3 +39,15 @@ for (const { name, replies, expected } of [
     assert.match(JSON.stringify(classifyProbeReplies(all, { port: 7946, getSpeakerState: () => 'native' })), expected)
   })
 }
+
+test('classifyProbeReplies suspects the switch port of an owner that does not reply at all', () => {
+  const replies = { ...NO_REPLY, interfaces: 'all', isOwnerSilent: true } as const
+
+  const outcome = classifyProbeReplies(replies, { port: 7946, getSpeakerState: () => 'native' })
+
+  assert.deepEqual(outcome, {
+    code: 'addressUnresponsive',
+    message:
+      'Node a should answer for the address, but b gets no ARP/NDP reply on interface eth0. Other hosts there reply. Check that the switch port of a carries this VLAN and is not isolated. Also check the uplink of any bridge in between.',
+  })
+})

@@ -169,6 +169,10 @@ test('ReturnPath keeps redirecting after three lost probes, warns once after fou
   answers.eth1 = []
   await clock.advance(20_000)
   assert.deepEqual([describeRoute(), listCodes(), warnings.length], ['off', ['gatewayUnreachable'], 1])
+  assert.match(
+    warnings[0] ?? '',
+    /^Gateway 192\.0\.2\.1 of pool \S+ does not answer ARP on eth1\. .* and spec\.gateways\.$/,
+  )
   assert.match(await metrics.render(), /^metallb_gateway_up\{gateway="192\.0\.2\.1"\} 0$/m)
   answers.eth1 = [ROUTER_MAC]
   await clock.advance(3000)

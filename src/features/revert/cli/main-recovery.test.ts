@@ -46,7 +46,10 @@ for (const bgpMode of ['native', 'frr', 'frr-k8s']) {
     const cluster = new FakeRevertCluster({ bgpMode })
     cluster.api.put(BGP_PEERS, { metadata: { namespace, name: 'a' }, spec: { ...PEER, ttlSecurityHops: 1 } })
     assert.deepEqual([await cluster.run({ isConfirmed: true }), cluster.log, cluster.api.writes], [1, [], []])
-    assert.match(cluster.context.stdout, /BGPPeer a spec\.ttlSecurityHops: .*first remove this field, then .* router/)
+    assert.match(
+      cluster.context.stdout,
+      /BGPPeer a spec\.ttlSecurityHops: MetalLB lacks GTSM; first remove this field, then .* one router at a time$/m,
+    )
   })
 }
 
@@ -59,11 +62,17 @@ test('runRevert in native mode stops after the first node until the operator con
     assert.equal(await cluster.run({ isConfirmed: true, connection: { context: 'prod' } }), 2)
     assert.deepEqual(listReplacedNodes(cluster), ['n1'])
     assert.match(context.stdout, /These cannot be verified:\n.*you are asked after the first node/)
-    assert.match(context.stderr, /GTSM.*\n +kubectl --context=prod -n metallb-system delete pod new-n1$/m)
+    assert.match(context.stdout, /^n1: .*; 3 of 3 BGP sessions are confirmed to be up$/m)
+    assert.match(context.stderr, /^error: nobody has confirmed that node n1 announces$/m)
+    assert.match(
+      context.stderr,
+      /^If a router requires GTSM.*speaker:\n +kubectl --context=prod -n metallb-system delete pod new-n1$/m,
+    )
   }
   context.answer = true
   assert.equal(await cluster.run(), 0)
   assert.deepEqual(listAskedNodes(cluster), ['n1', 'n1', 'n1'])
+  assert.equal(context.prompts[0], 'Check n1 on each router, or for Layer 2 from a client. Does it announce?')
 })
 
 test('runRevert in native mode remembers the confirmation when it resumes', async () => {
@@ -79,7 +88,7 @@ test('runRevert in native mode takes --skip-node as the answer for the node that
   const cluster = new FakeRevertCluster({ bgpMode: 'native' })
   assert.equal(await cluster.run(), 2)
   assert.equal(await cluster.run({ skippedNodes: ['n1'] }), 2)
-  assert.match(cluster.context.stdout, /is finished/)
+  assert.match(cluster.context.stdout, /^The revert to MetalLB \S+ is finished\.$/m)
   assert.deepEqual(listAskedNodes(cluster), ['n1'])
 })
 
@@ -104,6 +113,9 @@ for (const releaseStatus of ['pending-upgrade', 'pending-rollback']) {
     const cluster = new FakeRevertCluster({ releaseStatus })
     assert.deepEqual([await cluster.run({ connection: { context: 'prod' } }), cluster.log], [2, []])
     const command = `kubectl --context=prod -n metallb-system delete secret -l owner=helm,name=lb,status=${releaseStatus}`
-    assert.ok(cluster.context.stderr.endsWith(`: ${command}\n`), cluster.context.stderr)
+    assert.equal(
+      cluster.context.stderr,
+      `error: the Helm release lb has the status ${releaseStatus}. If no Helm is running, do not use helm rollback, but delete that revision and run this command again: ${command}\n`,
+    )
   })
 }
