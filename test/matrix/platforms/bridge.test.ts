@@ -18,6 +18,7 @@ import {
   buildPool,
   buildService,
 } from '../../framework/apiserver/object-builders.ts'
+import { mention } from '../../framework/mention.ts'
 import { LoggedProcess } from '../../framework/netns/logged-process.ts'
 import { pollUntil } from '../../framework/netns/poll.ts'
 import { run } from '../../framework/netns/run-command.ts'
@@ -160,18 +161,18 @@ async function waitForHealthyCluster(): Promise<void> {
   )
 }
 
-/** Asserts that `doctor --probe` finds no problem, and returns its output unless the result is unknown. */
-async function findVerdict(): Promise<string | undefined> {
+/** Asserts that `doctor --probe` finds no problem, and returns its response unless the result is unknown. */
+async function findVerdict(): Promise<DoctorResponse | undefined> {
   const { status, codes, out } = await runCommand('doctor', '--probe')
   assert.equal(codes, '', out)
-  return status === 0 ? out : undefined
+  return status === 0 ? JSON.parse(out) : undefined
 }
 
 test('doctor --probe reaches both Services through the bridge, as the client does', async () => {
-  assert.match(
-    (await waitForCodes('', ['doctor', '--probe'])).out,
-    /--probe reached default\/web4 .* and default\/web6 /,
-  )
+  const { out } = await waitForCodes('', ['doctor', '--probe'])
+  const { remarks = [] }: DoctorResponse = JSON.parse(out)
+
+  assert.match(remarks.join('\n'), mention('--probe reached', 'default/web4', 'default/web6'))
   assert.deepEqual(await checkClient(), [true, true])
 })
 
@@ -180,18 +181,23 @@ test("doctor --probe reports at once that nobody answers if the owner's switch p
   const { status, out } = await runCommand('doctor', '--probe')
   assert.notEqual(status, 0, out)
   // A busy machine may need a second run to confirm the failure.
-  assert.match(out, /addressUnresponsive|the first ARP\/NDP probes from node-2 failed/)
+  const isUnconfirmed = mention('first ARP/NDP probes', 'from node-2 failed').test(out)
+  assert.ok(isUnconfirmed || out.includes('addressUnresponsive'), out)
   assert.deepEqual(await checkClient(), [false, false])
   const { problems } = await waitForCodes('addressUnresponsive', ['doctor', '--probe'])
-  assert.match(problems[0]?.message ?? '', /node-1 should answer .* Other hosts there reply\. .*switch port of node-1/)
+  assert.match(problems[0]?.message ?? '', mention('node-1 should answer', 'other hosts', 'switch port', 'of node-1'))
   for (const { name } of SERVICES) await waitForCodes('addressUnresponsive', ['explain', 'service', name])
 })
 
 test("doctor reports no outage if only the probing node's switch port lacks the VLAN", async () => {
   await run(['ip', 'link', 'set', 'dmz-node-2', 'nomaster'])
-  assert.match(
-    await pollUntil(findVerdict, () => 'doctor has no verdict', TIMEOUT_MS),
-    /no other speaker has received a reply/,
+
+  const { checks } = await pollUntil(findVerdict, () => 'doctor has no verdict', TIMEOUT_MS)
+
+  const notChecked = checks.flatMap((check) => check.notChecked)
+  assert.ok(
+    notChecked.some((line) => mention('no other speaker', 'ARP/NDP replies').test(line)),
+    notChecked.join('\n'),
   )
   assert.deepEqual(await checkClient(), [true, true])
 })
@@ -211,7 +217,7 @@ for (const service of SERVICES) {
     for (const args of [['doctor'], ['status'], ['explain', 'service', name]]) {
       const { problems } = await waitForCodes('defaultGatewayUnreachable', args, assertClientFails)
       assert.deepEqual(problems[0]?.concerns, ['Node node-1'])
-      assert.ok(problems[0]?.message.includes(`${absent} on vmbr0`))
+      assert.match(problems[0]?.message ?? '', mention(`${absent} on vmbr0`))
     }
     await runIn('node-1', `ip route replace default via ${router}`)
     await waitForCodes('', ['doctor'])
@@ -224,7 +230,7 @@ test('doctor, status and explain report a link that loses 25 % of its packets, u
   await run(['nft', `table bridge cable { chain loss { type filter hook forward priority 0; ${rules} }; }`])
   for (const args of [['doctor'], ['status'], ['explain', 'service', IPV4.name]]) {
     const { problems } = await waitForCodes('packetLoss', args)
-    assert.match(problems[0]?.message ?? '', /^The link of node-1 or node-2 loses packets/)
+    assert.match(problems[0]?.message ?? '', mention('node-1 or node-2'))
   }
   await run(['nft', 'delete table bridge cable'])
   await waitForCodes('', ['doctor'])
@@ -248,12 +254,12 @@ test("doctor --probe and drain name a successor that drops the pool's traffic, w
     problems.map(({ severity, concerns }) => [severity, concerns]),
     [['warning', ['Node node-2']]],
   )
-  assert.match(problems[0]?.message ?? '', /^Node node-2 would take over default\/web4.* default\/web6, but /)
+  assert.match(problems[0]?.message ?? '', mention('node-2', 'take over', 'default/web4', 'default/web6'))
   assert.doesNotMatch((await runCommand('status')).out, /"Unreachable"/)
 
   const refused = await runOnNode1('drain')
   assert.equal(refused.status, 1, refused.err)
-  assert.match(refused.err, /^error: Node node-2 would take over /m)
+  assert.match(refused.err, mention('error Node node-2', 'take over'))
   assert.deepEqual([await readDrainAnnotation(), await checkClient()], [undefined, [true, true]])
 
   const forced = await runOnNode1('drain', '--force')

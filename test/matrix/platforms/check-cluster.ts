@@ -113,7 +113,7 @@ async function assertAgreement(state: string, works: boolean): Promise<void> {
   assert.ok(await isClientResult(works), `it no longer holds that ${expectation}`)
   const report = JSON.stringify(response, null, 2)
   const notChecked = response.checks.flatMap((check) => check.notChecked)
-  const probes = response.checks.find(({ subject }) => subject === 'TCP probes of Services')
+  const probes = response.checks.find(({ group }) => group === 'data path')
   // A failure of a Local Service is only a warning, because a filter may reject the nodes and still admit clients.
   const problems = response.findings.filter(needsAttention)
   for (const service of SERVICES.map((name) => `${NAMESPACE}/${name}`)) {

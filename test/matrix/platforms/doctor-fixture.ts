@@ -6,7 +6,7 @@
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import { join } from 'node:path'
-import type { DoctorResponse } from '../../../src/diagnostics/run-doctor-checks.ts'
+import type { DoctorCheckResult, DoctorResponse } from '../../../src/diagnostics/run-doctor-checks.ts'
 import type { StatusResponse } from '../../../src/diagnostics/status-response.ts'
 import { applyManifests } from '../../framework/apiserver/apply-manifests.ts'
 import { LAUNCHER, type MetallbProcess } from '../../framework/apiserver/metallb-process.ts'
@@ -16,6 +16,7 @@ import {
   buildPool,
   buildService,
 } from '../../framework/apiserver/object-builders.ts'
+import { mention } from '../../framework/mention.ts'
 import { LoggedProcess } from '../../framework/netns/logged-process.ts'
 import { pollUntil } from '../../framework/netns/poll.ts'
 import { run } from '../../framework/netns/run-command.ts'
@@ -153,10 +154,18 @@ export class DoctorFixture {
   }
 }
 
-/** Returns the summary of the data path check, such as `2 of 2 connected`, followed by what it has not checked. */
-export function describeDataPath({ checks }: DoctorResponse): string {
-  const check = checks.find(({ group }) => group === 'data path')
-  return [check?.summary, ...(check?.notChecked ?? [])].join('\n')
+function findDataPathCheck({ checks }: DoctorResponse): DoctorCheckResult | undefined {
+  return checks.find(({ group }) => group === 'data path')
+}
+
+/** Reports whether the data path check says that `count` of `total` probed paths have connected. */
+export function hasConnectedPaths(doctor: DoctorResponse, count: number, total: number): boolean {
+  return mention(`${count} of ${total}`, 'connected').test(findDataPathCheck(doctor)?.summary ?? '')
+}
+
+/** Reports whether the data path check lists something as not checked that matches `pattern`. */
+export function hasUncheckedPath(doctor: DoctorResponse, pattern: RegExp): boolean {
+  return findDataPathCheck(doctor)?.notChecked.some((line) => pattern.test(line)) ?? false
 }
 
 /** Returns the errors and warnings as sorted strings, such as `error dataPathFailed Service default/web`. */

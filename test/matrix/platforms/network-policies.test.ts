@@ -8,13 +8,15 @@ import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
 import { parseAllDocuments } from 'yaml'
 import { renderChart } from '../../../tools/generate/render-chart.ts'
+import { mention } from '../../framework/mention.ts'
 import {
   CLIENT_IP,
   CONTROLLER_POD_IP,
   DoctorFixture,
   type DoctorRun,
   defineService,
-  describeDataPath,
+  hasConnectedPaths,
+  hasUncheckedPath,
   listProblems,
   runIn,
   setForwardingBroken,
@@ -53,29 +55,45 @@ before(async () => {
 })
 after(() => fixture.close())
 
-const hasCheckedPods = ({ text }: DoctorRun) => !text.includes('no Pod was probed')
+/** Returns what the controller's own connections to the Pods have shown. */
+function getPodCheckOutcome({ checks }: DoctorRun): 'pending' | 'allBlocked' | 'conclusive' {
+  const check = checks.find(({ subject }) => mention('target ports').test(subject)) ?? assert.fail('no such check')
+  if (check.result === 'passed' || check.result === 'failed') return 'conclusive'
+  return check.result === 'notApplicable' && check.notChecked.length > 0 ? 'allBlocked' : 'pending'
+}
+
+function listProbeFailures({ findings }: DoctorRun): readonly string[] {
+  return findings.filter(({ code }) => code === 'dataPathFailed').map(({ message }) => message)
+}
 
 for (const { action, symptom } of [
-  { action: 'reject', symptom: '(connection refused' },
-  { action: 'drop', symptom: '(timeout' },
+  { action: 'reject', symptom: mention('connection refused') },
+  { action: 'drop', symptom: mention('timeout') },
 ] as const) {
   test(`doctor agrees with a client, names the NetworkPolicy and blames no node if the policies ${action}`, async () => {
     await enforcePolicies(TENANT_POLICIES, PODS, action)
+
     const doctor = await fixture.waitForDoctor(
       (one) =>
-        hasCheckedPods(one) &&
-        /^1 of 4 connected.*default\/office-local: the NetworkPolicy office-local/s.test(describeDataPath(one)) &&
-        one.findings.every(({ code, message }) => code !== 'dataPathFailed' || message.includes(symptom)),
+        getPodCheckOutcome(one) !== 'pending' &&
+        hasConnectedPaths(one, 1, 4) &&
+        hasUncheckedPath(one, mention('default/office-local', 'NetworkPolicy office-local')) &&
+        listProbeFailures(one).every((message) => symptom.test(message)),
     )
+
     assert.deepEqual(listProblems(doctor), [
       'error dataPathFailed Service default/denied-cluster',
       'error dataPathFailed Service default/denied-local',
       'warning dataPathFailed Service default/office-cluster',
     ])
+    const advice = listProbeFailures(doctor).join('\n')
     for (const name of ['denied-cluster', 'denied-local', 'office-cluster']) {
-      assert.match(doctor.text, new RegExp(`[Tt]he NetworkPolicy ${name} `))
+      assert.match(advice, mention(`NetworkPolicy ${name}`))
     }
-    assert.doesNotMatch(doctor.text, /[Cc]heck the Service's targetPort|kube-proxy runs/)
+    // The policies explain all failures, so the usual suspects must not be named.
+    assert.doesNotMatch(advice, /kube-proxy/)
+    assert.doesNotMatch(doctor.text, /targetPort/)
+
     const { services: rows } = await fixture.readStatus()
     for (const service of SERVICES) {
       const isDenied = service.name.startsWith('denied')
@@ -114,20 +132,19 @@ for (const action of ['reject', 'drop'] as const) {
     for (const policy of policies) await client.apply(policy)
     await enforcePolicies(policies, [controller, ...PODS], action)
     await assert.rejects(runIn('controller', `curl -s --noproxy '*' -m 2 ${PODS[0]?.ip}:8080`))
+
     await setForwardingBroken(false)
     await fixture.restartController()
     const healthy = await fixture.waitForDoctor(
-      (one) =>
-        describeDataPath(one).startsWith('5 of 5 connected') &&
-        one.text.includes("no Pod accepted the controller's test connection"),
+      (one) => hasConnectedPaths(one, 5, 5) && getPodCheckOutcome(one) === 'allBlocked',
     )
     for (const service of SERVICES) await fixture.assertClient(service, 'succeeds')
     assert.deepEqual(listProblems(healthy), [])
-    assert.doesNotMatch(healthy.text, /[Cc]heck the Service's targetPort/)
+    assert.doesNotMatch(healthy.text, /targetPort/)
     assert.equal(healthy.exitStatus, 0, healthy.text)
 
     await setForwardingBroken(true)
-    const broken = await fixture.waitForDoctor((one) => describeDataPath(one).startsWith('0 of 5 connected'))
+    const broken = await fixture.waitForDoctor((one) => hasConnectedPaths(one, 0, 5))
     for (const service of SERVICES) await fixture.assertClient(service, 'fails')
     assert.match(listProblems(broken).join('\n'), /^error dataPathFailed Node node-1, [^\n]*$/)
     assert.doesNotMatch(JSON.stringify(broken.findings), /NetworkPolicy/)

@@ -7,9 +7,12 @@ import '../../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
+import { DATA_PATH_PROBE_ANNOTATION } from '../../../src/diagnostics/data-path-result.ts'
 import { getAffectedObjectNames } from '../../../src/diagnostics/finding.ts'
+import { MASQUERADING_HINT } from '../../../src/features/data-path-probe/messages.ts'
 import { ensureKubernetesBinaries } from '../../framework/apiserver/kubernetes-binaries.ts'
 import { buildEndpointSlice } from '../../framework/apiserver/object-builders.ts'
+import { mention } from '../../framework/mention.ts'
 import type { BackendResponse } from '../../framework/netns/backend-pods.ts'
 import { LoggedProcess } from '../../framework/netns/logged-process.ts'
 import { SLOW_POLLING, waitUntil } from '../../framework/netns/poll.ts'
@@ -164,11 +167,14 @@ test('doctor reports NetworkPolicies that block the tunnel', async () => {
 for (const { admits, service } of CASES) {
   test(`the remedy of doctor lets every request through a NetworkPolicy that admits ${admits}`, async () => {
     assert.deepEqual(await listSources(service), ['10.244.1.1', 'blocked'])
-    const advice = findAdvice(await fixture.waitForDoctor((one) => !!findAdvice(one, service)), service) ?? ''
-    assert.match(advice, new RegExp(`[Tt]he NetworkPolicy ${service.name} `))
-    assert.doesNotMatch(advice, /admit the nodes|data-path-probes=false/)
 
-    const [, field = '', value] = /set (\w+): (\w+)/.exec(advice) ?? assert.fail(`no remedy in: ${advice}`)
+    const advice = findAdvice(await fixture.waitForDoctor((one) => !!findAdvice(one, service)), service) ?? ''
+    assert.match(advice, mention(`NetworkPolicy ${service.name}`))
+    // Neither admitting the nodes' addresses nor turning the probes off would let the client through.
+    assert.ok(advice.includes(MASQUERADING_HINT), advice)
+    assert.ok(!advice.includes(DATA_PATH_PROBE_ANNOTATION), advice)
+
+    const [, field = '', value] = /\bset (\w+): (\w+)/i.exec(advice) ?? assert.fail(`no remedy in: ${advice}`)
     const { kubectl, kubeconfig } = fixture.cluster.server
     const patch = JSON.stringify({ spec: { [field]: value } })
     await run([kubectl, '--kubeconfig', kubeconfig, 'patch', 'service', service.name, '-p', patch])

@@ -6,11 +6,13 @@ import { join } from 'node:path'
 import { after, before, test } from 'node:test'
 import { parseIp } from '../../../src/net/ip.ts'
 import { LAUNCHER } from '../../framework/apiserver/metallb-process.ts'
+import { mention } from '../../framework/mention.ts'
 import { run } from '../../framework/netns/run-command.ts'
 import {
   DoctorFixture,
   defineService,
-  describeDataPath,
+  hasConnectedPaths,
+  hasUncheckedPath,
   listProblems,
   runIn,
   setForwardingBroken,
@@ -46,13 +48,13 @@ after(() => fixture.close())
 
 test('the tc programs defeat the probes of a node that is taken for one with IPVS', async () => {
   await runIn('node-2', 'ip link add kube-ipvs0 type bridge')
-  await fixture.waitForDoctor((doctor) => describeDataPath(doctor).startsWith('0 of 1 connected'))
+  await fixture.waitForDoctor((doctor) => hasConnectedPaths(doctor, 0, 1))
   await runIn('node-2', 'ip link delete kube-ipvs0')
 })
 
 test('doctor and probe-address agree with a client that connects on an eBPF data plane', async () => {
   await runIn('node-2', 'ip link add bpfin.cali type veth peer name bpfout.cali')
-  const healthy = await fixture.waitForDoctor((doctor) => describeDataPath(doctor).startsWith('1 of 1 connected'))
+  const healthy = await fixture.waitForDoctor((doctor) => hasConnectedPaths(doctor, 1, 1))
   await fixture.assertClient(WEB, 'succeeds')
   assert.deepEqual(listProblems(healthy), [])
   assert.equal(healthy.exitStatus, 0, healthy.text)
@@ -62,10 +64,10 @@ test('doctor and probe-address agree with a client that connects on an eBPF data
 test('doctor lists a broken Service on an eBPF data plane as not checked, and keeps its exit status', async () => {
   await setForwardingBroken(true)
   const broken = await fixture.waitForDoctor((doctor) =>
-    /default\/web: .*no reply.*eBPF/.test(describeDataPath(doctor)),
+    hasUncheckedPath(doctor, mention('default/web', 'no reply', 'eBPF')),
   )
   await fixture.assertClient(WEB, 'fails')
   assert.deepEqual(listProblems(broken), [])
   assert.equal(broken.exitStatus, 0, broken.text)
-  await assert.rejects(runIn('node-2', PROBE_ADDRESS), /eBPF data plane may hide the replies/)
+  await assert.rejects(runIn('node-2', PROBE_ADDRESS), mention('eBPF', 'hide the replies'))
 })

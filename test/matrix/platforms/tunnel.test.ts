@@ -7,7 +7,7 @@ import { run } from '../../framework/netns/run-command.ts'
 import {
   DoctorFixture,
   defineService,
-  describeDataPath,
+  hasConnectedPaths,
   listProblems,
   runIn,
   setForwardingBroken,
@@ -48,7 +48,7 @@ for (const { name, script } of TUNNELS) {
 
     // The failure comes first, so that the successes cannot be older than the tunnel.
     await setForwardingBroken(true)
-    const broken = await fixture.waitForDoctor((doctor) => describeDataPath(doctor).startsWith('0 of 2 connected'))
+    const broken = await fixture.waitForDoctor((doctor) => hasConnectedPaths(doctor, 0, 2))
     for (const service of SERVICES) await fixture.assertClient(service, 'fails')
     assert.deepEqual(listProblems(broken), [
       'error dataPathFailed Node node-1, Service default/cluster, Service default/local',
@@ -56,7 +56,7 @@ for (const { name, script } of TUNNELS) {
     assert.equal(broken.exitStatus, 1)
 
     await setForwardingBroken(false)
-    const healthy = await fixture.waitForDoctor((doctor) => describeDataPath(doctor).startsWith('2 of 2 connected'))
+    const healthy = await fixture.waitForDoctor((doctor) => hasConnectedPaths(doctor, 2, 2))
     for (const service of SERVICES) await fixture.assertClient(service, 'succeeds')
     assert.deepEqual(listProblems(healthy), [])
     assert.equal(healthy.exitStatus, 0, healthy.text)
