@@ -13,6 +13,7 @@ import { before, type TestContext, test } from 'node:test'
 import { parseAllDocuments } from 'yaml'
 import { LAUNCHER } from '../framework/apiserver/metallb-process.ts'
 import { applyYaml, installMetallb, METALLB_NAMESPACE_ARGS, runKubectl } from '../framework/cluster/e2e-fixture.ts'
+import { mention } from '../framework/mention.ts'
 import { waitUntil } from '../framework/netns/poll.ts'
 import { run } from '../framework/netns/run-command.ts'
 import { type ConnectionForwardingFixture, createConnectionForwardingFixture } from './connections-fixture.ts'
@@ -148,7 +149,7 @@ test("revert-to-metallb replaces the speakers that have the agent, which removes
 
   const output = await runPlugin('revert-to-metallb', '--metallb-version=0.15.3', '--yes')
 
-  assert.match(output, /is finished/)
+  assert.match(output, mention('is finished'))
   await waitForRemovedRules()
 })
 
@@ -156,7 +157,7 @@ test("deleting the manifests removes the agent's rules, and uninstall removes th
   await runKubectl(fixture, 'apply', '-k', WITH_AGENT)
   await waitForSpeakers()
   await waitForForwarding()
-  await assert.rejects(runPlugin('uninstall', '--yes'), /still installed/)
+  await assert.rejects(runPlugin('uninstall', '--yes'), mention('still installed'))
 
   // These are the steps of docs/guides/uninstall.md. While it deletes CRDs, the API server can be too slow to tell a
   // stopping speaker that it is the last one.

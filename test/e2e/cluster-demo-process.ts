@@ -44,10 +44,10 @@ export class ClusterDemoProcess {
     return this.child.exitCode
   }
 
-  async waitForOutput(text: string): Promise<void> {
-    await waitFor(`the demo prints "${text}"`, () => {
+  async waitForOutput(pattern: RegExp): Promise<void> {
+    await waitFor(`the demo prints ${pattern}`, () => {
       assert.equal(this.child.exitCode, null, this.output)
-      return this.output.includes(text)
+      return pattern.test(this.output)
     })
   }
 

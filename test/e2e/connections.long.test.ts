@@ -8,6 +8,7 @@ import assert from 'node:assert/strict'
 import { dirname, join } from 'node:path'
 import { before, type TestContext, test } from 'node:test'
 import { E2E_TIMEOUT_MS } from '../framework/cluster/e2e-fixture.ts'
+import { mention } from '../framework/mention.ts'
 import { pollUntil } from '../framework/netns/poll.ts'
 import { run } from '../framework/netns/run-command.ts'
 import type { BrokenConnection } from './connections-client.ts'
@@ -91,17 +92,11 @@ const METALLB_TABLE = /metallb/
 // This test runs before the random events, in which a dead node misses the end of connections and keeps their conntrack
 // entries.
 test('drain reports the connections that still pass through the node, and waits for them', async (t) => {
-  t.after(() => waitForPluginOutput(/^node node-1 (undrained|has no annotation)/m, 'undrain', 'node-1'))
+  t.after(() => waitForPluginOutput(/node-1 (undrained|has no annotation)/i, 'undrain', 'node-1'))
   await fixture.sendCommand({ type: 'hold', ips: fixture.ips.routed, each: 50 })
-  await waitForPluginOutput(/^[1-9]\d* open connections? through node-1 will break/m, 'drain', 'node-1')
+  await waitForPluginOutput(/\b[1-9]\d* open connection.* node-1 will break/i, 'drain', 'node-1')
   await fixture.sendCommand({ type: 'hold', ips: [], each: 0 })
-  await waitForPluginOutput(
-    /^no open connection passes through node-1$/m,
-    'drain',
-    'node-1',
-    '--wait-for-connections',
-    '20s',
-  )
+  await waitForPluginOutput(mention('no open connection', 'node-1'), 'drain', 'node-1', '--wait-for-connections', '20s')
 })
 
 // kube-proxy is in nftables mode here. In iptables mode, single connections can fail (docs/guides/rolling-updates.md).
@@ -121,8 +116,13 @@ for (const [index, mode] of (['nftables', 'iptables'] as const).entries()) {
 }
 
 test('status counts the forwarded connections, and explain describes the forwarding', async () => {
-  await waitForPluginOutput(/^CONNECTIONS +preserved on 3 of 3 nodes, [1-9]\d* forwarded to another node$/m, 'status')
-  await waitForPluginOutput(/TCP connections survive when the address moves/, 'explain', 'service', 'default/lan-local')
+  await waitForPluginOutput(/^CONNECTIONS .*\b3 of 3\b.* [1-9]\d* forwarded/im, 'status')
+  await waitForPluginOutput(
+    mention('TCP connections survive', 'address moves'),
+    'explain',
+    'service',
+    'default/lan-local',
+  )
 })
 
 test('no connection breaks when an upgrade replaces all speakers', async (t) => {

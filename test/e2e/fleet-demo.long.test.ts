@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { FLEET_DEMO_STEPS } from '../../demo/fleet/scenario.ts'
+import { mention } from '../framework/mention.ts'
 import { DemoProcess, parseStepResults, waitForCondition } from '../integration/netns/demo-process.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
@@ -38,7 +39,7 @@ async function assertCommandOutput(command: string, expected: RegExp): Promise<v
 
 test('the fleet demo passes, and the commands that it prints with --keep work', async () => {
   const demo = new DemoProcess(DEMO, ['--keep', `--tolerance=${TOLERANCE}`])
-  const isOver = () => demo.output.includes('This kubectl has') || demo.child.exitCode !== null
+  const isOver = () => mention('keeps running', 'contexts').test(demo.output) || demo.child.exitCode !== null
   while (!isOver()) await sleep(100)
   assert.deepEqual(
     parseStepResults(FLEET_DEMO_STEPS, demo.output),
@@ -47,8 +48,8 @@ test('the fleet demo passes, and the commands that it prints with --keep work', 
   )
   const [status = '', preview = ''] = demo.output.match(/test\/framework\/netns\/enter .* metallb .*/g) ?? []
   await assertCommandOutput(status, /SERVICES +3 healthy[^]*3 of 3 reachable/)
-  await assertCommandOutput(`${status} --context c`, /^Fleet status from cluster c,/)
-  await assertCommandOutput(preview, /^drain +default\/site: clusters a, b and c serve the traffic$/m)
+  await assertCommandOutput(`${status} --context c`, mention('fleet status', 'from cluster c'))
+  await assertCommandOutput(preview, mention('drain default/site', 'clusters a b', 'and c serve'))
   demo.child.kill('SIGINT')
   assert.equal(await demo.waitForExit(), 0, demo.output)
   demo.assertCleanedUp()

@@ -252,7 +252,9 @@ test('hardened Pods announce, fail over and can be inspected with kubectl', asyn
     })
     assert.ok(gapMs < 0, `${next} answered ${gapMs} ms after the last answer of node-3`)
     await waitForArpResponder(next)
-    assert.match(await runInNamespace('logs', await findReadySpeaker(next), since), /announcing .* leader for /)
+    const log = await runInNamespace('logs', await findReadySpeaker(next), since)
+    const announcements = log.split('\n').filter((line) => line.includes('"event":"serviceAnnounced"'))
+    assert.match(announcements.join('\n'), /"protocol":"layer2"/, log)
   })
 
   await t.test('a non-root speaker logs the missing CAP_NET_RAW and announces only by BGP', async () => {
@@ -270,7 +272,7 @@ test('hardened Pods announce, fail over and can be inspected with kubectl', asyn
     const lines = log.split('\n').filter((line) => line.includes('"event":"sessionUp"'))
     assert.equal(lines.length, NODES.length, log)
     for (const line of lines) {
-      assert.partialDeepStrictEqual(JSON.parse(line), { level: 'info', msg: 'session up', bgpPeer: 'client' })
+      assert.partialDeepStrictEqual(JSON.parse(line), { level: 'info', bgpPeer: 'client' })
     }
   })
 

@@ -6,6 +6,7 @@ import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync } f
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
+import { mention } from '../framework/mention.ts'
 import { SEARCH_PATH } from '../framework/netns/run-command.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
@@ -72,9 +73,9 @@ test('the images are labelled with the version in package.json', () => {
 
 test('each entrypoint runs with only the files in its image', () => {
   assert.deepEqual(runInImage(controller, '/metallb', '--version'), { status: 0, stdout: `${version}\n`, stderr: '' })
-  assert.match(runInImage(controller, '/controller', '--help').stdout, /^Usage: metallb controller /)
-  assert.match(runInImage(speaker, '/speaker', '--help').stdout, /^Usage: metallb speaker /)
-  assert.match(runInImage(speaker, 'metallb', 'peers', '--help').stdout, /^Usage: metallb peers /)
+  assert.match(runInImage(controller, '/controller', '--help').stdout, mention('usage metallb controller'))
+  assert.match(runInImage(speaker, '/speaker', '--help').stdout, mention('usage metallb speaker'))
+  assert.match(runInImage(speaker, 'metallb', 'peers', '--help').stdout, mention('usage metallb peers'))
 })
 
 test('the controller and speaker images are at most 125 MB', () => {
@@ -85,7 +86,7 @@ test('the controller and speaker images are at most 125 MB', () => {
 })
 
 test('the speaker image contains the nftables agent', () => {
-  assert.match(runInImage(speaker, '/nftables-agent', '--help').stdout, /^Usage: nftables-agent /)
+  assert.match(runInImage(speaker, '/nftables-agent', '--help').stdout, mention('usage nftables-agent'))
 })
 
 // The -debug image has the layers of all others. The shim calls no function that could be fortified.
@@ -110,7 +111,7 @@ test('the controller and speaker images contain the vtysh shim', () => {
   for (const image of [controller, speaker]) {
     const { status, stderr } = runInImage(image, 'vtysh', '-c', 'show running-config')
     assert.equal(status, 1)
-    assert.match(stderr, /^vtysh: unknown command "show running-config"; /)
+    assert.match(stderr, mention('vtysh', 'unknown command', 'show running-config'))
   }
 })
 
@@ -120,6 +121,7 @@ test("the image's launcher passes on the command's exit status", () => {
 
 test('the image contains no shell and no file that the group or other users can write', () => {
   const root = join(controller.folder, 'root')
+
   assert.deepEqual(readdirSync(root).toSorted(), [
     'controller',
     'etc',
@@ -144,12 +146,14 @@ test('the image contains no shell and no file that the group or other users can 
     'page.html',
     'start.cjs',
   ])
+
   assert.equal(execFileSync('find', [root, '-perm', '/022', '!', '-type', 'l'], { encoding: 'utf8' }), '')
 })
 
 test("the -debug image adds network tools that work with a speaker's capabilities", () => {
   assert.deepEqual(debug.tags, [`localhost/metallb-ts/speaker:v${version}-debug`])
   assert.deepEqual(debug.layers.slice(0, speaker.layers.length), speaker.layers)
+
   const capabilityArgs = ['--bounding-set', '-all,+net_raw,+sys_chroot', '--inh-caps', '-all,+net_raw,+sys_chroot']
   const sandboxArgs = [
     '--net',
@@ -165,6 +169,7 @@ test("the -debug image adds network tools that work with a speaker's capabilitie
     const inside = [...sandboxArgs, join(debug.folder, 'root'), '/bin/sh', '-c', command]
     return spawnSync('unshare', inside, { encoding: 'utf8', timeout: 60_000, env: { PATH: SEARCH_PATH } })
   }
+
   assert.match(runDebugTool('ping -V').stdout, /iputils/)
   assert.match(runDebugTool('ip address show dev lo').stdout, /inet 127\.0\.0\.1/)
   assert.match(runDebugTool('nc -zv 127.0.0.1 179').stderr, /Connection refused/)

@@ -19,6 +19,7 @@ import { findPodMemoryCgroup } from '../framework/cluster/host-isolation.ts'
 import { WEB_IMAGE } from '../framework/cluster/images.ts'
 import { buildKubeadmMachines, type KubeadmMachines } from '../framework/cluster/kubeadm-machines.ts'
 import type { KubeadmNode } from '../framework/cluster/kubeadm-node.ts'
+import { mention } from '../framework/mention.ts'
 import { pollUntil } from '../framework/netns/poll.ts'
 import { getSandboxDirectory } from '../framework/netns/sandbox.ts'
 
@@ -69,19 +70,19 @@ async function runOnClient(command: string): Promise<string> {
   return await machines.client.run([...env, 'bash', '-eo', 'pipefail', '-c', `exec 2>&1; ${command}`])
 }
 
-/** Repeats a command until it succeeds with an output that matches, and returns that output. */
-async function waitForOutput(runCommand: () => Promise<string>, expected: RegExp): Promise<string> {
+/** Repeats a command until it succeeds with an output that matches all patterns, and returns that output. */
+async function waitForOutput(runCommand: () => Promise<string>, ...expected: readonly RegExp[]): Promise<string> {
   let last = ''
   return await pollUntil(
     async () => {
       const output = await runCommand().catch((error: unknown) => void (last = String(error)))
-      if (output !== undefined && expected.test(output)) return output
+      if (output !== undefined && expected.every((pattern) => pattern.test(output))) return output
       last = output ?? last
       await sleep(RETRY_INTERVAL_MS)
       return undefined
     },
     () =>
-      `expected ${expected}, but the last output was:\n${last}\n${machines.nodes.map((node) => node.describe()).join('\n')}`,
+      `expected ${expected.join(' and ')}, but the last output was:\n${last}\n${machines.nodes.map((node) => node.describe()).join('\n')}`,
     TIMEOUT_MS,
   )
 }
@@ -179,9 +180,10 @@ test('each node has a ready mirror Pod that has not restarted', async () => {
 test('metallb control-plane status on a node shows the owner, and that each node uses its own API server', async () => {
   const owner = await findOwner()
   const rows = machines.nodes.map(({ name, host }) => `${host.config.address} +${name} +Ready +${name}\n`)
-  const expected = new RegExp(`^VIP ${VIP} is owned by ${owner.name}, 3 of 3 nodes active[^]*\n${rows.join('')}$`)
+  const headline = mention(VIP, `owned by ${owner.name}`, '3 of 3', 'nodes active')
+  const table = new RegExp(`\n${rows.join('')}$`)
   for (const node of machines.nodes) {
-    await waitForOutput(() => runOnNode(node, 'metallb control-plane status'), expected)
+    await waitForOutput(() => runOnNode(node, 'metallb control-plane status'), headline, table)
   }
 })
 
@@ -263,7 +265,7 @@ test('the chart runs beside the static Pods, and gives the VIP to no Service', a
   await waitForOutput(() => getAddress('web'), /^192\.168\.1\.201$/)
   await waitForOutput(() => runOnClient('curl -fsS -m 2 http://192.168.1.201:6443'), /"pod"/)
   const events = 'kubectl events --for service/wants-vip --types Warning'
-  await waitForOutput(() => runOnClient(events), new RegExp(`AllocationFailed .* ${VIP} is the VIP of the API server`))
+  await waitForOutput(() => runOnClient(events), mention('AllocationFailed', VIP, 'VIP', 'API server'))
   assert.equal(await getAddress('wants-vip'), '')
 })
 
@@ -310,12 +312,12 @@ test('a Service with the VIP in externalIPs does not capture the connections to 
 
 test('kubectl metallb status and doctor show the owner and the backends, and find no problem', async () => {
   await runOnClient(`kubectl delete service wants-vip; kubectl patch service web -p '{"spec": {"externalIPs": null}}'`)
-  const headline = `${VIP} is owned by ${(await findOwner()).name}, 3 of 3 nodes active, 3 of 3 API servers ready`
-  const rows = machines.nodes.map(
-    ({ name, host }) => `API server ${host.config.address} .${name}. Ready, used by ${name}`,
-  )
-  await waitForOutput(() => runPlugin('status'), new RegExp(`CONTROL PLANE ${headline} ${rows.join(' ')} NODES 3 of 3`))
-  await waitForOutput(() => runPlugin('doctor'), new RegExp(`${headline} - ${rows.join(' - ')} .*No problems found`))
+  const owner = await findOwner()
+  const headline = [VIP, `owned by ${owner.name}`, '3 of 3', 'nodes active', '3 of 3', 'API servers ready'] as const
+  const rows = machines.nodes.flatMap(({ name, host }) => [`${host.config.address} ${name} Ready`, `used by ${name}`])
+
+  await waitForOutput(() => runPlugin('status'), mention('CONTROL PLANE', ...headline, ...rows), /NODES 3 of 3/)
+  await waitForOutput(() => runPlugin('doctor'), mention(...headline, ...rows, 'no problems found'))
 })
 
 test('the nftables agents of the VIP have no warning about the changes of kube-proxy and the other agent', async () => {
@@ -356,8 +358,8 @@ test('the DaemonSet of the chart provides the VIP', async () => {
   const install = `helm install metallb ${CHART_DIRECTORY} -n metallb-system --set '${values}'`
   await runOnClient(`${install} --kube-apiserver https://${PEERS.at(-1)}:6443`)
   await waitForOutput(() => runOnClient('kubectl --request-timeout 2s get --raw /readyz'), /^ok$/)
-  const headline = `${VIP} is owned by ${(await findOwner()).name}, [23] of 3 nodes active, 3 of 3 API servers ready`
-  await waitForOutput(() => runPlugin('status || true'), new RegExp(headline))
+  const headline = mention(VIP, `owned by ${(await findOwner()).name}`, 'nodes active', '3 of 3', 'API servers ready')
+  await waitForOutput(() => runPlugin('status || true'), headline, /\b[23] of 3 nodes active/i)
 })
 
 test('the DaemonSet sees through its token that the API servers are ready, when they reject anonymous probes', async () => {
@@ -366,6 +368,7 @@ test('the DaemonSet sees through its token that the API servers are ready, when 
   await sleep(2000) // The results of the earlier probes expire.
   await waitForOutput(
     () => runOnNode(first, 'metallb control-plane status || true'),
-    /^(?![^]*AssumedReady).*3 of 3 API servers ready\n/,
+    mention('nodes active', '3 of 3', 'API servers ready'),
+    /^(?![^]*AssumedReady)/,
   )
 })

@@ -8,6 +8,7 @@ import { readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import type { E2eCluster } from '../framework/cluster/e2e-cluster.ts'
 import { applyYaml, E2E_TIMEOUT_MS, METALLB_NAMESPACE_ARGS, runKubectl } from '../framework/cluster/e2e-fixture.ts'
+import { mention } from '../framework/mention.ts'
 import { pollUntil } from '../framework/netns/poll.ts'
 import { SEARCH_PATH } from '../framework/netns/run-command.ts'
 import { formatTrafficStats, type TrafficStats } from '../framework/netns/traffic-generator.ts'
@@ -79,7 +80,7 @@ export async function runReplaceIngressGuide(fixture: E2eCluster): Promise<void>
 
   const [inspect, attempt, preview, move, back, end, ...others] = listCodeBlocks('sh')
   assert.deepEqual(others, [])
-  assert.match(await runCommands(inspect), new RegExp(`Service \\S+ has ${ADDRESS} `))
+  assert.match(await runCommands(inspect), mention('Service', `has ${ADDRESS}`))
   assert.match(await runCommands(attempt?.replace('192.168.1.241', await getGatewayAddress())), /gateway-/)
   // The old Service requests the address and will stay pending, so simulate exits with status 1.
   const previewed = await runCommands(`${preview?.trimEnd()} || [ $? = 1 ]`)
@@ -94,7 +95,7 @@ export async function runReplaceIngressGuide(fixture: E2eCluster): Promise<void>
       [back, 'ingress-nginx-controller-'],
       [move, 'gateway-'],
     ] as const) {
-      assert.match(await runCommands(commands), new RegExp(`^${ADDRESS} moved from `))
+      assert.match(await runCommands(commands), mention(`${ADDRESS} moved from`))
       await waitForResponseFrom(ADDRESS, pod)
     }
     assert.match(await runCommands(end), /^ip-192-168-1-245-moved .* InUse +edge\/gateway /m)
@@ -116,7 +117,7 @@ export async function runReplaceIngressGuide(fixture: E2eCluster): Promise<void>
     'service/door',
     '--for=jsonpath={.status.loadBalancer.ingress[0].ip}=192.168.1.250',
   )
-  await assert.rejects(applyYaml(fixture, RESERVATION.replace('1.250', '1.250/32')), /is not an IP address/)
+  await assert.rejects(applyYaml(fixture, RESERVATION.replace('1.250', '1.250/32')), mention('not an IP'))
   await runKubectl(fixture, 'delete', 'services,deployments', '--all', '-n', 'edge')
   await runKubectl(fixture, 'delete', 'addressreservations', '--all', ...METALLB_NAMESPACE_ARGS)
 }

@@ -10,6 +10,7 @@ import { join } from 'node:path'
 import { before, type TestContext, test } from 'node:test'
 import { CHART_DIRECTORY, ensureHelmBinary } from '../../tools/generate/render-chart.ts'
 import { runKubectl, waitForKubeProxy, waitForRespondingNode } from '../framework/cluster/e2e-fixture.ts'
+import { mention } from '../framework/mention.ts'
 import { pollUntil, waitUntil } from '../framework/netns/poll.ts'
 import { formatTrafficStats } from '../framework/netns/traffic-generator.ts'
 import {
@@ -19,6 +20,7 @@ import {
   BGP_SERVICE,
   BGP_SERVICE_IP,
   countNextHops,
+  countNodeReports,
   createMigrationFixture,
   createUpstreamChart,
   L2_SERVICE_IP,
@@ -159,7 +161,7 @@ async function assertGraceful(context: TestContext, work: () => Promise<unknown>
 
 test("revert-to-metallb refuses GTSM, and removing the field restarts only that router's sessions", async (context) => {
   const { minNextHops } = await runUnderTraffic(context, async () => {
-    await revert(1, /router-1 spec\.ttlSecurityHops: .*first remove this field/)
+    await revert(1, mention('router-1 spec.ttlSecurityHops', 'remove this field'))
     await restartSessions([0, 1, 2], 3, () => setTtlSecurityHops(null))
   })
   assert.equal(minNextHops[1], 3)
@@ -172,7 +174,7 @@ test('revert-to-metallb stops after one node if only a router has GTSM, and its 
   await runKubectl(fixture, ...NAMESPACE, 'annotate', 'pod', leader, 'controller.kubernetes.io/pod-deletion-cost=1')
   let output = ''
   await assertGraceful(context, async () => {
-    output = await revert(2, /nobody has confirmed that node node-1 announces.*still runs on node-2 and node-3.*GTSM/s)
+    output = await revert(2, mention('nobody has confirmed', 'node-1', 'still runs', 'node-2 and node-3', 'GTSM'))
   })
   assert.deepEqual(await Promise.all(fixture.routers.map(countNextHops)), [2, 3])
   const { stats } = await runUnderTraffic(context, async () => {
@@ -188,7 +190,8 @@ test('revert-to-metallb continues with --skip-node, and stops at a node whose se
   await assertGraceful(context, async () => {
     await configureNeighbor(1, 'shutdown')
     const flags = ['--skip-node', 'node-1', '--timeout=60s']
-    await revert(2, /timed out .* node node-2: 1 of 2 BGP sessions.*still runs on node-3.*--reset-values/s, { flags })
+    const expected = mention('timed out', 'node-2', '1 of 2', 'BGP sessions', 'runs on node-3', '--reset-values')
+    await revert(2, expected, { flags })
     await configureNeighbor(1, 'shutdown', 'no')
     await waitForNextHops(fixture, 3)
   })
@@ -226,17 +229,17 @@ test('revert-to-metallb resumes with the printed command after Helm was killed, 
     rmSync(hook)
     await configureNeighbor(2, 'shutdown', 'no')
     await waitForNextHops(fixture, 3)
-    await runPrintedKubectl(await revert(2, /has the status pending-upgrade/))
-    await revert(2, /set it to info.*nobody has confirmed that node node-1 announces/s, { logLevel: 'warn' })
+    await runPrintedKubectl(await revert(2, mention('status pending-upgrade')))
+    await revert(2, mention('speaker.logLevel', 'nobody has confirmed', 'node-1'), { logLevel: 'warn' })
   })
 })
 
 test('revert-to-metallb asks once, verifies every session despite a stale BGPSessionState, and exits with 0', async (context) => {
   assert.equal(await countEstablishedStates('node-3'), 1)
   await assertGraceful(context, async () => {
-    const output = await revert(0, /is finished/, { answer: 'y' })
-    assert.equal(output.match(/node-\d: MetalLB's speaker is ready.*2 of 2 BGP sessions/g)?.length, 3, output)
-    assert.deepEqual([...new Set(output.match(/Check node-\d/g))], ['Check node-1'])
+    const output = await revert(0, mention('is finished'), { answer: 'y' })
+    assert.equal(countNodeReports(output, mention('speaker is ready', '2 of 2', 'BGP sessions')), 3, output)
+    assert.deepEqual([...new Set(output.match(/(?<=check )node-\d/gi))], ['node-1'])
     await waitForNextHops(fixture, 3)
   })
 })

@@ -9,6 +9,7 @@ import {
   waitForLoadBalancerIp,
   waitForRespondingNode,
 } from '../framework/cluster/e2e-fixture.ts'
+import { mention } from '../framework/mention.ts'
 import { pollUntil } from '../framework/netns/poll.ts'
 import { CLIENT_IP } from './client-router.ts'
 import type { ConnectionForwardingFixture } from './connections-fixture.ts'
@@ -113,7 +114,7 @@ async function assertSecondIsLeftOut(fixture: ConnectionForwardingFixture): Prom
   for (const pool of Object.keys(ADDRESSES)) {
     const selector = `--field-selector=type=Warning,reason=NotAnnounced,involvedObject.name=second-${pool}`
     const isWarned = async () =>
-      /limited to node-1 and node-2, .* Pod affinity .*sharedIPOnOtherNodes/.test(
+      mention('node-1 and node-2', 'Pod affinity', 'sharedIPOnOtherNodes').test(
         await runKubectl(fixture, 'get', 'events', selector),
       ) || undefined
     await pollUntil(isWarned, () => `second-${pool} has no warning`, E2E_TIMEOUT_MS)
@@ -125,6 +126,6 @@ async function assertSecondIsLeftOut(fixture: ConnectionForwardingFixture): Prom
     '-o',
     'json',
   ])
-  assert.match(stdout, /shared by default\/first-lan and default\/second-lan/)
-  assert.match(stdout, /Pod affinity/)
+  assert.match(stdout, mention('shared by', 'default/first-lan and default/second-lan'))
+  assert.match(stdout, mention('Pod affinity'))
 }

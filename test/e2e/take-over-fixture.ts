@@ -21,6 +21,7 @@ import {
   runKubectl,
   waitForReadyPods,
 } from '../framework/cluster/e2e-fixture.ts'
+import { mention } from '../framework/mention.ts'
 import { addHosts } from '../framework/netns/bridge-network.ts'
 import type { HostConfig, NetnsHost } from '../framework/netns/netns-host.ts'
 import { pollUntil } from '../framework/netns/poll.ts'
@@ -300,8 +301,14 @@ export async function revertToMetallb(admin: AdminEnvironment, helmPath: string,
   const args = command.split(' ').map((arg) => substitutions[arg] ?? arg)
   if (hasLayer2Status(version)) return await runAsAdmin(admin, helmPath, args)
   const { status, output } = await startAsAdmin(admin, helmPath, args, 'y').result
-  assert.ok(status === 2 && output.includes('are not verified. Test your addresses now'), output)
+  assert.equal(status, 2, output)
+  assert.match(output, mention('announcements', 'are not verified'))
   return output
+}
+
+/** Counts the lines in the output of a revert that name a node and match `pattern`. */
+export function countNodeReports(output: string, pattern: RegExp): number {
+  return output.split('\n').filter((line) => /node-\d/.test(line) && pattern.test(line)).length
 }
 
 /** Without ServiceL2Statuses, the revert has the administrator confirm the announcements, and ends with a warning. */

@@ -14,6 +14,7 @@ import {
   waitForRespondingNode,
   writeTempYaml,
 } from '../framework/cluster/e2e-fixture.ts'
+import { mention } from '../framework/mention.ts'
 import { monotonicMs } from '../framework/netns/arp-claim-log.ts'
 import { StallMonitor } from '../framework/netns/stall-monitor.ts'
 import { formatTrafficStats } from '../framework/netns/traffic-generator.ts'
@@ -24,6 +25,7 @@ import {
   assertLossOnlyAtPathChanges,
   BGP_SERVICE,
   BGP_SERVICE_IP,
+  countNodeReports,
   createUpstreamChart,
   getNodePortUrl,
   hasLayer2Status,
@@ -108,16 +110,11 @@ export async function assertRevert(
     await waitForNextHops(fixture, 3)
   })
   assert.ok(minNextHops >= 2, 'at most one node at a time may be without routes')
-  assert.equal(
-    output.match(/node-\d: MetalLB's speaker is ready.*FRR has sent routes to 2 of 2 BGP peers/g)?.length,
-    3,
-    output,
-  )
-  assert.match(
-    output,
-    hasLayer2Status(version) ? /^node-\d: .*it announces 1 Service on Layer 2/m : /could not verify Layer 2/,
-  )
-  assert.doesNotMatch(output, /--connection-\w+ is dropped/)
+  assert.equal(countNodeReports(output, mention('speaker is ready', 'sent routes', '2 of 2')), 3, output)
+  const layer2 = hasLayer2Status(version) ? mention('announces 1 Service', 'Layer 2') : mention('not verify', 'Layer 2')
+  assert.ok(countNodeReports(output, layer2) > 0, output)
+  // The chart's defaults are not reported as losses.
+  assert.doesNotMatch(output, /--connection-\w+/)
   for (const { host } of fixture.nodes) assert.doesNotMatch(await host.run(['nft', 'list', 'tables']), /metallb/)
   assert.match(output, /kubectl delete crd addressreservations\.ipam\.metallb\.io/)
   assert.partialDeepStrictEqual(await readPreservedState(fixture), initialState)

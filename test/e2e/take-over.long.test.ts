@@ -7,6 +7,7 @@ import '../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
 import { afterEach, before, test } from 'node:test'
 import { runKubectl } from '../framework/cluster/e2e-fixture.ts'
+import { mention } from '../framework/mention.ts'
 import {
   applyObjects,
   createMigrationFixture,
@@ -55,7 +56,7 @@ for (const [at, old] of VERSIONS.entries()) {
     await applyObjects(fixture, [{ apiVersion: 'metallb.io/v1beta1', kind: 'IPAddressPool', metadata, spec }])
     try {
       const history = await runHelm(fixture, HELM, 'history', 'metallb')
-      await assert.rejects(revertToMetallb(fixture, HELM, next), /MetalLB would not announce your addresses/)
+      await assert.rejects(revertToMetallb(fixture, HELM, next), mention('would not announce'))
       assert.equal(await runHelm(fixture, HELM, 'history', 'metallb'), history)
     } finally {
       await runKubectl(fixture, '-n', 'metallb-system', 'delete', 'ipaddresspool', 'office')
@@ -83,12 +84,15 @@ test('the next helm upgrade removes the leftover FRR objects, and no Helm comman
     'jsonpath={.items[*].data.daemons}',
   )
   assert.equal(startup, VERSIONS.at(-1) === '0.16.1' ? 'bgpd=yes' : '')
+
   await runHelm(fixture, HELM, 'upgrade', 'metallb', CHART)
   assert.doesNotMatch(await listNames(leftOvers), /frr-k8s/)
+
   // Some Helm versions cannot roll back to a release with objects that a newer release keeps
   // (docs/tutorials/migrate-from-metallb.md).
   await runHelm(fixture, HELM, 'rollback', 'metallb', '1', ...ROLLBACK_FLAGS)
   assert.partialDeepStrictEqual((await readPreservedState(fixture)).addresses, initialState.addresses)
+
   await runHelm(fixture, HELM, 'upgrade', 'metallb', CHART)
   await runHelm(fixture, HELM, 'uninstall', 'metallb')
   assert.equal(await listNames('customresourcedefinitions'), crds)

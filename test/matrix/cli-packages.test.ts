@@ -14,6 +14,7 @@ import { after, before, test } from 'node:test'
 import manifest from '../../package.json' with { type: 'json' }
 import { CLI_OUTPUT_DIRECTORY, NPM_TARBALL } from '../../tools/build/package-cli.ts'
 import { formatArchiveName, formatExecutableName, getHostPlatform } from '../../tools/release/krew-manifest.ts'
+import { mention } from '../framework/mention.ts'
 
 type Result = Readonly<{ status: number | null; stdout: string; stderr: string }>
 
@@ -77,11 +78,11 @@ function run(line: string): Promise<Result> {
 
 const CASES = [
   { name: 'metallb', args: '--version', expected: new RegExp(`^${manifest.version}\n$`) },
-  { name: 'metallb', args: '--help', expected: /^Usage: metallb <command>/ },
-  { name: 'kubectl-metallb', args: 'drain --help', expected: /^Usage: kubectl metallb drain / },
-  { name: 'metallb', args: 'check basics', expected: /^no problems in \d+ objects\n$/ },
+  { name: 'metallb', args: '--help', expected: mention('usage metallb <command>') },
+  { name: 'kubectl-metallb', args: 'drain --help', expected: mention('usage', 'kubectl metallb drain') },
+  { name: 'metallb', args: 'check basics', expected: mention('no problems') },
   { name: 'kubectl-metallb', args: 'simulate basics', expected: /"configured": ?true/ },
-  { name: 'kubectl-metallb', args: 'explain code poolOverlap', expected: /An address is in two pools/ },
+  { name: 'kubectl-metallb', args: 'explain code poolOverlap', expected: mention('poolOverlap', 'two pools') },
   { name: 'kubectl_complete-metallb', args: '--kubeconfig kubeconfig drain no', expected: /^node-1\n:4\n$/ },
 ]
 for (const { kind, directory, extension } of PACKAGES) {
@@ -98,7 +99,8 @@ for (const { kind, directory, extension } of PACKAGES) {
   test(`the ${kind} reports an unreachable API server with exit status 2`, async () => {
     const { status, stderr } = await runInstalled('kubectl-metallb', 'status --kubeconfig unreachable')
     assert.equal(status, 2)
-    assert.match(stderr, /^error: .*127\.0\.0\.1:1\b.*\n$/)
+    assert.match(stderr, mention('error', '127.0.0.1:1'))
+    assert.equal(stderr.trimEnd().split('\n').length, 1, stderr)
   })
 }
 

@@ -73,14 +73,18 @@ for (const { name, add } of [
         targets.push(...ips.map((ip, at) => ({ ip, protocol: 'TCP' as const, source: sources[at] ?? '' })))
       }
     }
+
     const ask = await openFlows(t, client, targets)
     const pods = await ask()
     await workload.changePods({ add })
+
+    // The router can no longer forward a large reply, and counts the ICMP errors that it sends instead.
     await runIn('router', 'ip link set veth0 mtu 1300')
     t.after(() => runIn('router', 'ip link set veth0 mtu 1500'))
     const errors = ['icmp type destination-unreachable', 'icmpv6 type packet-too-big']
     const rules = errors.map((match) => `${match} counter name errors`).join('; ')
     await addTable(t, 'router', `counter errors {}\nchain c { type filter hook output priority 0; ${rules}; }`)
+
     assert.deepEqual(await ask('large'), pods)
     assert((await readCounter('router')) >= targets.length, 'some replies needed no ICMP error')
   })

@@ -114,9 +114,11 @@ test('load balancing keeps each client of a Service with session affinity on one
   const workload = await Workload.create(t, cluster, { podCounts: [1, 2, 5], spec: { sessionAffinity: 'ClientIP' } })
   await workload.settle(() => null)
   const hosts = Array.from({ length: 25 }, (_, at) => 30 + at)
+
   for (const { client, ips, pool, targets } of workload.services) {
     const subnet = pool === 'lan' ? SUBNETS.lan : SUBNETS.remote
     await addAddresses(client.host, 'eth0', subnet, hosts)
+
     for (const target of targets) {
       const used = new Set<string>()
       for (const source of hosts.map((host) => formatAddresses(subnet, host)[ips.indexOf(target.ip)] ?? '')) {
@@ -128,6 +130,7 @@ test('load balancing keeps each client of a Service with session affinity on one
         )
         used.add(pod)
       }
+
       t.diagnostic(`${target.protocol} to ${target.ip}: ${hosts.length} clients use ${used.size} Pods`)
       assert(
         cluster.nodes.filter(({ pods }) => pods.some((pod) => used.has(pod))).length > 1,
@@ -255,6 +258,7 @@ test('traffic metrics count each packet of a balanced Service once, also if it i
     const metadata = { name, namespace: 'default', annotations: { [DATA_PATH_PROBE_ANNOTATION]: 'false' } }
     await cluster.api.apply({ apiVersion: 'v1', kind: 'Service', metadata })
   }
+
   // The clients send more packets than arrive, because a search that fails during the hold drops its packet.
   const rules = workload.services.flatMap(({ pool, client }) => {
     const count = (name: string, hook: string, address: string, port: string) => `counter ${name} {}
@@ -266,14 +270,17 @@ test('traffic metrics count each packet of a balanced Service once, also if it i
     return [count(`${pool}_in`, 'input', 'saddr', 'dport'), count(`${pool}_out`, 'output', 'daddr', 'sport')]
   })
   for (const { number } of cluster.nodes) await addTable(t, `pods-${number}`, rules.join('\n'))
+
   const series = workload.services.flatMap((service) => ['in', 'out'].map((direction) => ({ service, direction })))
   const countAll = async () => {
     await sleep(2 * POLL_INTERVAL_MS)
     return await Promise.all(series.map(({ service, direction }) => countPackets(service, direction)))
   }
+
   const start = await countAll()
   await assertFlowsSurvive(t, workload, () => workload.changePods({ add: ['4.1', '5.1', '6.1'] }))
   const end = await countAll()
+
   for (const [at, { service, direction }] of series.entries()) {
     const getIncrease = (by: 'speakers' | 'pods') => Number(end[at]?.[by]) - Number(start[at]?.[by])
     const summary = `${service.pool}, ${direction}: ${getIncrease('speakers')} of ${getIncrease('pods')} packets`
@@ -286,6 +293,7 @@ test(`balanced flows survive 20 random events, of which four are power losses (s
   const workload = await Workload.deploy(t, cluster, { podCounts: [1, 2, 5, 1] })
   const shuffle = createShuffler()
   const listAbsentPods = () => cluster.nodes.flatMap(({ pods }) => pods).filter((pod) => !workload.readyPods.has(pod))
+
   let hashFields = 0x37
   const events = {
     add: () => workload.changePods({ add: shuffle(listAbsentPods()).slice(0, 2) }),
@@ -310,11 +318,13 @@ test(`balanced flows survive 20 random events, of which four are power losses (s
       await workload.settle()
     },
   }
+
   const runEvents = async () => {
     for (const [name, runEvent] of shuffle([1, 2, 3, 4].flatMap(() => Object.entries(events)))) {
       t.diagnostic(`${new Date().toISOString()} ${name}`)
       await runEvent()
     }
   }
+
   await assertFlowsSurvive(t, workload, runEvents, { failed: 0.01 })
 })

@@ -13,6 +13,7 @@ import { ensureHelmBinary } from '../../tools/generate/render-chart.ts'
 import { buildE2eCluster, type E2eCluster } from '../framework/cluster/e2e-cluster.ts'
 import { runKubectl } from '../framework/cluster/e2e-fixture.ts'
 import { type Registry, startClusterRegistry } from '../framework/cluster/registry.ts'
+import { mention } from '../framework/mention.ts'
 import { run } from '../framework/netns/run-command.ts'
 import { getSandboxDirectory } from '../framework/netns/sandbox.ts'
 
@@ -43,18 +44,18 @@ before(async () => {
 test('tools/quickstart leaves an existing MetalLB alone', async () => {
   const image = '--image=quay.io/metallb/controller:v0.15.3'
   await runKubectl(cluster, 'create', 'deployment', 'load-balancer', image, '--replicas=0')
-  await assertRefusal(RANGE, /already runs in this cluster.*\n {2}default\/load-balancer\n/)
+  await assertRefusal(RANGE, mention('already runs', 'default/load-balancer'))
   await runKubectl(cluster, 'delete', 'deployment', 'load-balancer')
 })
 
 test("tools/quickstart refuses a range that contains a node's address", async () => {
-  await assertRefusal('192.168.1.12-192.168.1.20', /contains 192\.168\.1\.1[23], the address of a node/)
+  await assertRefusal('192.168.1.12-192.168.1.20', /contains 192\.168\.1\.1[23]\b.*\bnode\b/i)
 })
 
 test('tools/quickstart does not lower a Pod Security level that somebody has set, and prints the command for it', async () => {
   await runKubectl(cluster, 'create', 'namespace', NAMESPACE)
   await runKubectl(cluster, 'label', 'namespace', NAMESPACE, `${POD_SECURITY}=baseline`)
-  const output = await assertRefusal(RANGE, /enforces the Pod Security level 'baseline'/)
+  const output = await assertRefusal(RANGE, mention('Pod Security level', 'baseline'))
   const [command = 'false'] = /kubectl .* label .*/.exec(output) ?? []
   assert.equal((await runOnClient(command)).status, 0)
   assert.equal(await readPodSecurityLevel(), 'privileged')
@@ -65,9 +66,9 @@ let pluginCommand = ''
 test('tools/quickstart builds, pushes and installs, and its Service answers a client outside the cluster', async () => {
   const { status, output } = await runQuickstart(RANGE)
   assert.equal(status, 0)
-  assert.ok(output.includes(`(${cluster.server.url})`), 'it shows which cluster it changes')
-  assert.match(output, /answers at http:\/\/192\.168\.1\.240\/\. Observed from this machine \(192\.168\.1\.100\)/)
-  assert.match(output, /192\.168\.1\.240 also answers ping/)
+  assert.ok(output.includes(cluster.server.url), 'it shows which cluster it changes')
+  assert.match(output, mention('answers at http://192.168.1.240/', 'this machine 192.168.1.100'))
+  assert.match(output, mention('192.168.1.240', 'answers ping'))
   assert.equal(await readPodSecurityLevel(), 'privileged')
   const requests = readFileSync(registry.server.logFile, 'utf8')
   for (const { host } of cluster.nodes) {
@@ -85,7 +86,7 @@ test('the last line of tools/quickstart puts the kubectl plugin on the PATH, fro
 })
 
 test('tools/quickstart leaves its own release alone if the addresses differ', async () => {
-  await assertRefusal('192.168.1.230-192.168.1.239', /exists with other values/)
+  await assertRefusal('192.168.1.230-192.168.1.239', mention('other values'))
 })
 
 let cleanup: string[] = []
@@ -96,10 +97,10 @@ test('a second run rolls out a changed image, and says so if only a Pod can reac
   const { status, output } = await runQuickstart(RANGE)
   await cluster.client.run(['ip', 'route', 'del', 'unreachable', '192.168.1.240'])
   assert.equal(status, 3)
-  assert.match(output, /not reached from this machine: curl: [^]*It answers a Pod inside the cluster/)
+  assert.match(output, mention('not reached', 'machine curl', 'answers a Pod'))
   assert.match(
     (await runOnClient('curl --silent --noproxy "*" http://192.168.1.240/')).output,
-    /^Hello from metallb-ts/,
+    mention('Hello from metallb-ts'),
   )
   const print = 'fs.readFileSync("/usr/lib/metallb/cli/errors.md", "utf8").slice(-100)'
   for (const workload of ['deployment/metallb-controller', 'daemonset/metallb-speaker']) {

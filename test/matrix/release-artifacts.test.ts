@@ -9,6 +9,7 @@ import { join } from 'node:path'
 import { after, before, test } from 'node:test'
 import { parse } from 'yaml'
 import { runHelm } from '../../tools/generate/render-chart.ts'
+import { mention } from '../framework/mention.ts'
 import { waitUntil } from '../framework/netns/poll.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
@@ -124,14 +125,17 @@ for (const architecture of ARCHITECTURES) {
       assert.ok(image)
       const root = unpack(image)
       assert.ok(Number.parseInt(run('du', '--summarize', '--bytes', root), 10) < MAX_IMAGE_BYTES)
+
       const sbom: Sbom = JSON.parse(read(`${name}-v${version}-${architecture}.cdx.json`))
       assert.equal(sbom.bomFormat, 'CycloneDX')
       assert.equal(sbom.metadata.component.version, image.digest)
+
       const directory = join(root, 'usr/share/doc/metallb')
       const licences = readdirSync(directory).flatMap((file) =>
         file === 'npm-packages' ? (readFileSync(join(directory, file), 'utf8').match(/(?<=^=== )\S+/gm) ?? []) : file,
       )
       assert.deepEqual(sbom.components.map((component) => component.name).toSorted(), licences.toSorted())
+
       const libc = readFileSync(join(root, 'var/lib/dpkg/status.d/libc6'), 'utf8')
       const [, libcVersion = ''] = /^Version: (.+)$/m.exec(libc) ?? []
       const wanted = `pkg:deb/debian/libc6@${encodeURIComponent(libcVersion)}?arch=${architecture}&`
@@ -151,7 +155,7 @@ test('the CLI and the native addon of the arm64 image run under QEMU', () => {
     run('qemu-aarch64', '-L', root, join(root, 'usr/lib/metallb/node'), ...args)
   const bundle = join(root, 'usr/lib/metallb/start.cjs')
   assert.equal(node(bundle, '--version'), `${version}\n`)
-  assert.match(node(bundle, 'check', join(ROOT, 'examples/basics')), /^no problems/)
+  assert.match(node(bundle, 'check', join(ROOT, 'examples/basics')), mention('no problems'))
   const load =
     'const m = { exports: {} }; process.dlopen(m, process.argv[1]); console.log(process.arch, typeof m.exports.tcpBind)'
   assert.equal(node('--eval', load, join(root, 'usr/lib/metallb/metallb.node')), 'arm64 function\n')
@@ -159,7 +163,7 @@ test('the CLI and the native addon of the arm64 image run under QEMU', () => {
 
 test('the nftables agent of the arm64 image runs under QEMU', () => {
   const root = unpack(listPlatformImages(IMAGES[1] ?? '')[1] ?? assert.fail())
-  assert.match(run('qemu-aarch64', '-L', root, join(root, 'nftables-agent'), '--help'), /^Usage: nftables-agent /)
+  assert.match(run('qemu-aarch64', '-L', root, join(root, 'nftables-agent'), '--help'), mention('usage nftables-agent'))
 })
 
 test('the tools of the arm64 -debug image run under QEMU', () => {

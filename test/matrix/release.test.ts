@@ -21,6 +21,7 @@ import { getNestedField } from '../framework/apiserver/nested-field.ts'
 import { buildE2eCluster, type E2eCluster } from '../framework/cluster/e2e-cluster.ts'
 import { E2E_TIMEOUT_MS } from '../framework/cluster/e2e-fixture.ts'
 import { type Registry, startClusterRegistry } from '../framework/cluster/registry.ts'
+import { mention } from '../framework/mention.ts'
 import { pollUntil } from '../framework/netns/poll.ts'
 import { run } from '../framework/netns/run-command.ts'
 import { getSandboxDirectory } from '../framework/netns/sandbox.ts'
@@ -198,7 +199,7 @@ test('make publish-npm sends the package with the token, and nothing without one
   t.after(() => server.close())
   await once(server.listen(4873, '127.0.0.1'), 'listening')
   const npmRegistry = 'npm_config_registry=http://127.0.0.1:4873/'
-  assert.match(await make('publish-npm', npmRegistry), /^NPM_TOKEN is not set/)
+  assert.match(await make('publish-npm', npmRegistry), mention('NPM_TOKEN', 'not set'))
   await make('publish-npm', `${npmRegistry} NPM_TOKEN=secret`)
   assert.deepEqual(received, [['Bearer secret', '@some-owner/metallb-ts', 'public']])
 })

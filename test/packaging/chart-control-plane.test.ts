@@ -56,8 +56,10 @@ for (const { name, values, flags } of EQUIVALENT_SETTINGS) {
     const context = new FakeCommandContext()
     assert.equal(await runCommandLine(context, `control-plane manifest ${flags}`.split(' ')), 0)
     const { priority: _priority, ...expected } = asRecord(getNestedField(parse(context.stdout), 'spec'))
+
     const template = getNestedField(findObject(renderObjects(values), 'DaemonSet'), 'spec', 'template')
     const { nodeSelector: _selector, affinity, tolerations, ...spec } = asRecord(getNestedField(template, 'spec'))
+
     const key = { name: 'key', secret: { secretName: 'vip-key', defaultMode: 0o400 } }
     const [speaker, agent] = getNestedList(expected, 'containers')
     assert.deepEqual(spec, {

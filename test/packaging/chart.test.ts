@@ -273,13 +273,17 @@ const IGNORED_VALUES = {
   'speaker.securityContext.capabilities': { add: ['NET_ADMIN'] },
   speeker: { enabled: true },
 }
+const NO_EFFECT_NOTICE = /^# (\S+) has no effect: .*\n/gm
+
 test("the chart prints a notice for each value that MetalLB ignores, except Helm's own keys, and renders the same output", () => {
   const values = new Document({ enabled: true, tags: { a: true }, global: { a: 1 }, crds: { global: {} } })
   for (const [path, value] of Object.entries(IGNORED_VALUES)) values.setIn(path.split('.'), value)
   const text = renderChart(String(values))
-  const notice = /^# (\S+) has no effect: .*\n/gm
-  assert.deepEqual([...text.matchAll(notice)].map(([, key = '']) => key).toSorted(), Object.keys(IGNORED_VALUES))
-  assert.ok(text.replaceAll(notice, '') === renderChart(''))
+  assert.deepEqual(
+    [...text.matchAll(NO_EFFECT_NOTICE)].map(([, key = '']) => key).toSorted(),
+    Object.keys(IGNORED_VALUES),
+  )
+  assert.ok(text.replaceAll(NO_EFFECT_NOTICE, '') === renderChart(''))
 })
 
 /** Renders the chart with SecurityContextConstraints and without forwarding. Returns what sets a speaker Pod's privileges. */
@@ -315,6 +319,7 @@ const AGENT_FEATURE_CASES = [
 for (const { values, flags, agentFlags = [] } of AGENT_FEATURE_CASES) {
   test(`the chart adds only ${flags.join(' ')} and an unprivileged nftables agent with NET_ADMIN for ${values}`, () => {
     const { containers, constraints } = renderSpeakerPod(values)
+
     assert.deepEqual(
       containers.map((container) => getNestedField(container, 'args')),
       [
@@ -333,6 +338,7 @@ for (const { values, flags, agentFlags = [] } of AGENT_FEATURE_CASES) {
       })),
     )
     assert.equal(getNestedField(containers[1], 'image'), 'localhost/metallb-ts/speaker:v0.1.0')
+
     assert.deepEqual(getNestedField(constraints, 'allowedCapabilities'), ['NET_RAW', 'NET_ADMIN'])
     assert.equal(getNestedField(constraints, 'allowPrivilegedContainer'), false)
   })
@@ -354,7 +360,7 @@ test('the chart escapes line breaks in a key that it prints in a notice comment'
 test('a parent chart enables and disables this chart with metallb.enabled', () => {
   const text = renderParentChart('metallb: {enabled: true, speaker: {logLevel: debug}}')
   assert.match(text, /--log-level=debug/)
-  assert.doesNotMatch(text, /^# \S+ has no effect/m)
+  assert.equal(text.match(NO_EFFECT_NOTICE), null)
   assert.equal(renderParentChart('metallb: {enabled: false}').trim(), '')
 })
 

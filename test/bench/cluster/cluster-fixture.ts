@@ -16,6 +16,7 @@ import {
 import { MetallbProcess } from '../../framework/apiserver/metallb-process.ts'
 import { buildMetallbObject, buildNamespace, buildPool, createNode } from '../../framework/apiserver/object-builders.ts'
 import { createScratchDirectory } from '../../framework/apiserver/scratch-directory.ts'
+import { mention } from '../../framework/mention.ts'
 import { NODE } from './service-churn.ts'
 
 /** Address of the only interface in the benchmark's network namespace. */
@@ -72,7 +73,10 @@ export async function startController(
 ): Promise<MetallbProcess> {
   await createPod(fixture.server, CONTROLLER)
   const controller = await restartController(fixture, wrapperCommand)
-  await Promise.all([controller.waitForLog('leading'), controller.waitForLog('webhooks are ready')])
+  await Promise.all([
+    controller.waitForLog('leading'),
+    controller.waitForLog(({ msg }) => mention('webhooks are ready').test(msg)),
+  ])
   return controller
 }
 

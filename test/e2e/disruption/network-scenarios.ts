@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { DRAIN_ANNOTATION } from '../../../src/model/node/node.ts'
 import { applyManifests } from '../../framework/apiserver/apply-manifests.ts'
+import { mention } from '../../framework/mention.ts'
 import { monotonicMs } from '../../framework/netns/arp-claim-log.ts'
 import { healSwitch, partitionSwitch } from '../../framework/netns/bridge-network.ts'
 import { pollUntil } from '../../framework/netns/poll.ts'
@@ -38,11 +39,17 @@ export async function powerOffNode(fixture: FailureFixture): Promise<void> {
   await Promise.all([fixture.start('node-1'), fixture.start('node-1', 'controller')])
 }
 
+/** Waits until the speaker of a drained node logs that it has handed over all addresses. */
+async function waitUntilDrained(fixture: FailureFixture, node: NodeName, reason: string): Promise<void> {
+  const message = mention(node, reason, 'announces nothing')
+  await fixture.getProcess(node).waitForLog(({ msg }) => message.test(msg))
+}
+
 /** Simulates a kernel upgrade of all nodes: each in turn is drained, rebooted and undrained. */
 export async function upgradeAllNodes(fixture: FailureFixture): Promise<void> {
   for (const node of NODES) {
     await drain(fixture, node, 'new kernel')
-    await fixture.getProcess(node).waitForLog(`node ${node} is drained (new kernel) and announces nothing`)
+    await waitUntilDrained(fixture, node, 'new kernel')
     await Promise.all(fixture.listRoles(node).map((role) => fixture.getProcess(node, role).stop()))
     // Pods cannot be rescheduled in this fixture, so their node stays up.
     if (node !== POD.node) {
@@ -97,7 +104,7 @@ export async function injectPacketLoss(fixture: FailureFixture): Promise<void> {
   await withSwitchFilter(rules, async () => {
     await sleep(4000)
     await drain(fixture, 'node-1', 'bad cable')
-    await fixture.getProcess('node-1').waitForLog('node node-1 is drained (bad cable) and announces nothing')
+    await waitUntilDrained(fixture, 'node-1', 'bad cable')
     const assertNoLossAfterDrain = async (address: string) => {
       const load = createTrafficGenerator(fixture, address)
       await load.start()

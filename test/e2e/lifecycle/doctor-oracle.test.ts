@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { UNPROBED_PORTS_REASON } from '../../../src/features/data-path-probe/messages.ts'
+import { evaluateSuccessors } from '../../../src/features/data-path-probe/successors.ts'
 import { type DoctorVerdict, findDisagreements } from './doctor-oracle.ts'
 
 const ADDRESSES = new Map([
@@ -17,6 +19,16 @@ const buildFailures = (count: number, atMs: number) =>
   Array.from({ length: count }, () => ({ ip: '2001:db8::1', atMs, reason: 'timeout' }))
 const OUTAGE = buildFailures(30, 125_000)
 const MISSED = ['doctor exits with 0, although requests to web fail']
+const UNREACHED_SUCCESSOR = {
+  service: 'default/web',
+  address: '192.0.2.1',
+  port: 80,
+  protocol: 'layer2',
+  node: 'b',
+  from: 'a',
+  outcome: 'noPeerOnLink',
+  probedAtMs: 0,
+} as const
 
 const CASES = [
   { name: 'accepts a healthy cluster', verdict: HEALTHY, failures: [], expected: [] },
@@ -39,8 +51,14 @@ const CASES = [
     name: 'rejects a silent outage while only the successor is not checked',
     verdict: {
       ...HEALTHY,
-      notChecked: ['There is no probe result for default/web through b after a failover: no link'],
+      notChecked: evaluateSuccessors([UNREACHED_SUCCESSOR], []).notChecked,
     },
+    failures: OUTAGE,
+    expected: MISSED,
+  },
+  {
+    name: 'rejects a silent outage while only other ports are not checked',
+    verdict: { ...HEALTHY, notChecked: [`Some ports of default/web are not probed: ${UNPROBED_PORTS_REASON}.`] },
     failures: OUTAGE,
     expected: MISSED,
   },

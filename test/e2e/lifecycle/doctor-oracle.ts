@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Decides whether the verdict of `doctor --probe` agrees with what the client of the lifecycle test has seen. */
 import type { Finding } from '../../../src/diagnostics/finding.ts'
+import { UNPROBED_PORTS_REASON } from '../../../src/features/data-path-probe/messages.ts'
+import { mention } from '../../framework/mention.ts'
 import type { TimeSpan } from '../../framework/netns/arp-claim-log.ts'
 import type { FailedRequest } from './oracle.ts'
 
@@ -50,7 +52,11 @@ export function findDisagreements(verdict: DoctorVerdict, client: ClientRecord):
 
 /** Reports whether a line names the current path of a Service, and not only its other ports or its successor. */
 export function isListedAsNotChecked(service: string, lines: readonly string[]): boolean {
-  return lines.some((line) => !/^Some ports| after a failover:/.test(line) && line.split(/[\s,:;]+/).includes(service))
+  return lines.some((line) => !isAboutOtherPath(line) && line.split(/[\s,.:;]+/).includes(service))
+}
+
+function isAboutOtherPath(line: string): boolean {
+  return line.includes(UNPROBED_PORTS_REASON) || mention('after a failover').test(line)
 }
 
 /** Returns the names of the Services of which an address fails at the end of the span. */

@@ -69,7 +69,7 @@ const VOLATILE: readonly RegExp[] = [
 
 const NEXT_HOP = /^\s*nexthop via /
 /** Which progress lines the CLI prints depends on timing, and a terminal erases them. */
-const PROGRESS = /^waiting for /
+const PROGRESS = /^waiting for /i
 
 /** Masks the volatile values, collapses white space, and drops empty lines and progress lines. */
 function normalizeLines(lines: readonly string[]): string[] {

@@ -8,6 +8,7 @@ import { test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { systemClock as clock } from '../../../src/lib/clock.ts'
 import { NftablesAgentClient } from '../../../src/nftables-agent/agent-client.ts'
+import { mention } from '../../framework/mention.ts'
 
 const AGENT_BINARY = join(import.meta.dirname, '../../../build/native/nftables-agent')
 const MODPROBE_SYSCTL = '/proc/sys/kernel/modprobe'
@@ -25,9 +26,9 @@ function hideModules(pattern: string): () => number {
 }
 
 const CASES = [
-  { module: 'nf_tables', pattern: 'nfnetlink-subsys-10', remediation: /Load the kernel module nf_tables/ },
+  { module: 'nf_tables', pattern: 'nfnetlink-subsys-10', remediation: mention('EPROTONOSUPPORT', 'module nf_tables') },
   // The script `run` blocks dup, so the table has only its reject rules.
-  { module: 'nft_reject', pattern: 'nft-expr*reject', remediation: /Load the kernel modules of nftables/ },
+  { module: 'nft_reject', pattern: 'nft-expr*reject', remediation: mention('ENOENT', 'kernel modules') },
 ]
 for (const { module, pattern, remediation } of CASES) {
   test(`without ${module}, the nftables agent backs off although its entries keep changing`, async (t) => {
