@@ -49,3 +49,15 @@ test('classifyProbeReplies names an external host that answers for the address',
       'Host 02:00:00:00:00:09 answers for the address on interface eth0 of b. To end the conflict, take the address out of the pool, and give the Service another one.',
   })
 })
+
+test('classifyProbeReplies suspects the switch port of an owner that does not reply at all', () => {
+  const replies = { ...NO_REPLY, interfaces: 'all', isOwnerSilent: true } as const
+
+  const outcome = classifyProbeReplies(replies, { port: 7946, getSpeakerState: () => 'native' })
+
+  assert.deepEqual(outcome, {
+    code: 'addressUnresponsive',
+    message:
+      'Node a should answer for the address, but b gets no ARP/NDP reply on interface eth0. Other hosts there reply. Check that the switch port of a carries this VLAN and is not isolated. Also check the uplink of any bridge in between.',
+  })
+})
