@@ -201,9 +201,11 @@ function assertValidResponse(status: number, text: string): void {
 test(`the webhook server returns a review or a one-line error for every mutated request (seed ${SEED}, ${SECONDS} s)`, async (context) => {
   const stopAt = performance.now() + SECONDS * 1000
   const statusCounts = new Map<number, number>()
+
   for (let run = 0; performance.now() < stopAt || run < MIN_RUNS; run++) {
     const path = pick(PATHS) ?? ''
     const body = buildBody(path)
+
     const start = readNormalizedCpuMs()
     try {
       const { status, text } = await postOrFail(path, body)
@@ -219,6 +221,7 @@ test(`the webhook server returns a review or a one-line error for every mutated 
       throw new Error(`seed ${SEED}, run ${run}: ${path} ${body.toString('latin1').slice(0, 5000)}`, { cause: error })
     }
   }
+
   context.diagnostic(JSON.stringify([...statusCounts]))
   assert.ok(
     (statusCounts.get(200) ?? 0) > 100 && (statusCounts.get(400) ?? 0) > 20,

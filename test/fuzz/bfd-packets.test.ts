@@ -23,18 +23,21 @@ test(`the BFD decoder returns a packet that round-trips or a named error for eac
   const random = createSeededRandom(5880)
   const packets = [...buildBfdCorpus(7), ...buildBfdCorpus(0)].map(encodeControlPacket)
   const outcomeCounts = new Map<string, number>()
+
   for (let run = 0; run < FUZZ_RUNS; run++) {
     const bytes = mutateBfdPacket(packets[run % packets.length] ?? new Uint8Array(), random)
     const packet = decodeControlPacket(bytes)
     const outcome = 'malformed' in packet ? packet.malformed : 'packet'
     outcomeCounts.set(outcome, (outcomeCounts.get(outcome) ?? 0) + 1)
     if ('malformed' in packet) continue
+
     assert.ok(bytes.length >= CONTROL_PACKET_BYTES && packet.detectMult > 0 && packet.myId > 0)
     assert.deepEqual(
       decodeControlPacket(encodeControlPacket(packet)),
       packet.diag === 'reserved' ? { ...packet, diag: 'none' } : packet,
     )
   }
+
   assert.deepEqual(
     [...MALFORMED_PACKET_REASONS, 'packet'].filter((outcome) => !outcomeCounts.has(outcome)),
     [],
@@ -61,6 +64,7 @@ test(`a BFD mesh session keeps its invariants through ${FUZZ_RUNS} mutated packe
   })
   const from = { address: '192.0.2.2', port: 7947 }
   meshSessions.set([{ name: 'b', instanceId: 'b', ...from }])
+
   const random = createSeededRandom(826)
   const packets = [...buildBfdCorpus(fastPath.discriminator), ...buildBfdCorpus(0)].map(encodeControlPacket)
   for (let run = 0; run < FUZZ_RUNS; run++) {
@@ -70,6 +74,7 @@ test(`a BFD mesh session keeps its invariants through ${FUZZ_RUNS} mutated packe
     assertValidSessionConfig(fastPath.sessionConfig)
     assert.ok(losses <= ups, 'a peer was reported lost without having been up')
   }
+
   assert.ok(ups > 10 && losses > 10)
   meshSessions.close()
 })

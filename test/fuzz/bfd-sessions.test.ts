@@ -83,6 +83,7 @@ test(`a BFD session keeps its invariants through ${FUZZ_RUNS} mutated packets, d
   const { fastPath, sessions, downReasons } = fixture
   let timers: BfdProfileTimers = PROFILE
   sessions.configure([buildSessionConfig(timers)])
+
   const random = createSeededRandom(5881)
   const packets = [...buildBfdCorpus(fastPath.discriminator), ...buildBfdCorpus(0)]
   const validPackets = [
@@ -90,6 +91,7 @@ test(`a BFD session keeps its invariants through ${FUZZ_RUNS} mutated packets, d
     ...packets.map((packet) => ({ ...packet, requiredMinEchoRxUs: 1, demand: true })),
   ].map(encodeControlPacket)
   const from = { address: '192.0.2.2', port: 49_152 }
+
   for (let run = 0; run < FUZZ_RUNS; run++) {
     const chance = random()
     if (chance < 0.03) fastPath.listener?.onDetectionTimeout(2)
@@ -99,6 +101,7 @@ test(`a BFD session keeps its invariants through ${FUZZ_RUNS} mutated packets, d
       timers = PROFILES[Math.floor(random() * PROFILES.length)] ?? PROFILE
       sessions.configure([buildSessionConfig(timers)])
     }
+
     const bytes = mutateBfdPacket(validPackets[Math.floor(random() * validPackets.length)] ?? new Uint8Array(), random)
     if (bytes.length >= CONTROL_PACKET_BYTES && Buffer.from(bytes).readUInt32BE(8) === fastPath.discriminator) {
       fastPath.controlIn++
@@ -106,6 +109,7 @@ test(`a BFD session keeps its invariants through ${FUZZ_RUNS} mutated packets, d
     fastPath.listener?.onPacket({ socket: 1, session: 2, from, ttl: 255, bytes })
     assertInvariants(fixture, timers)
   }
+
   assert.deepEqual(
     [...downReasons.keys()].toSorted(),
     ['echoFailed', 'neighborDown', 'timeExpired'],

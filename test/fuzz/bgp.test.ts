@@ -212,10 +212,12 @@ test(`the BGP codec keeps its invariants and its time and memory limits for muta
   const stopAt = performance.now() + SECONDS * 1000
   const before = readHeapBytes()
   const outcomeCounts = new Map<string, number>()
+
   let run = 0
   for (; performance.now() < stopAt || run < MIN_RUNS; run++) {
     const options = CODEC_OPTIONS[run % CODEC_OPTIONS.length] ?? FOUR_OCTET_AS_OPTIONS
     const bytes = random() < 0.4 ? buildRandomUpdate(random) : buildMutatedMessage(random)
+
     const start = readNormalizedCpuMs()
     try {
       const outcome = checkDecodeResult(decodeBgpMessage(bytes, options), options)
@@ -232,6 +234,7 @@ test(`the BGP codec keeps its invariants and its time and memory limits for muta
       throw new Error(`seed ${SEED}, run ${run}: ${hex}`, { cause: error })
     }
   }
+
   context.diagnostic(`${run} inputs: ${JSON.stringify([...outcomeCounts])}`)
   const expectedOutcomes = 'open notification routeRefresh 1/2 1/3 2/0 3/1 3/2 3/9 3/10'.split(' ')
   const treatments = ['update fine', 'update treatAsWithdraw', 'update attributeDiscard']
@@ -324,6 +327,7 @@ test('the BGP encoder packs 100,000 prefixes with 10 attribute sets within 1 s a
     { length: 10_000 },
     (_, index): Cidr => ({ family: 'ipv4', first: BigInt(0x0a00_0000 + index), prefixBits: 32 }),
   )
+
   const start = readNormalizedCpuMs()
   let bytes = 0
   for (let set = 0; set < 10; set++) {
@@ -337,6 +341,7 @@ test('the BGP encoder packs 100,000 prefixes with 10 attribute sets within 1 s a
     }
   }
   const elapsedMs = readNormalizedCpuMs() - start
+
   context.diagnostic(`${bytes} bytes in ${Math.round(elapsedMs)} ms`)
   assert(bytes < 100_000 * 5 * 1.02, `${bytes} bytes`)
   assert(elapsedMs < 1000, `${elapsedMs} ms`)

@@ -68,10 +68,12 @@ function assertValidOutput(output: Output, { text, status }: { text: string; sta
 test(`metallb check exits with 0 or 1 and prints well-formed output for mutated files (seed ${SEED}, ${SECONDS} s)`, async (context) => {
   const random = createSeededRandom(SEED)
   const stopAt = performance.now() + SECONDS * 1000
+
   let run = 0
   for (; performance.now() < stopAt || run < MIN_RUNS; run++) {
     const bytes = generateMutatedManifest(random)
     const output = OUTPUTS[run % OUTPUTS.length] ?? 'text'
+
     const start = readNormalizedCpuMs()
     try {
       assertValidOutput(output, await checkBytes(bytes, output))
@@ -86,6 +88,7 @@ test(`metallb check exits with 0 or 1 and prints well-formed output for mutated 
       })
     }
   }
+
   context.diagnostic(`${run} inputs`)
 })
 

@@ -148,11 +148,13 @@ test(`the gossip decoders keep their invariants and their time and memory limits
   const random = createSeededRandom(SEED)
   const stopAt = performance.now() + SECONDS * 1000
   const before = readHeapBytes()
+
   let run = 0
   let accepted = 0
   for (; performance.now() < stopAt || run < MIN_RUNS; run++) {
     const envelope = ENVELOPES[Math.floor(random() * ENVELOPES.length)] ?? PLAINTEXT
     const bytes = wrapRandomly(buildMutatedInput(random), envelope, random)
+
     const start = readNormalizedCpuMs()
     try {
       checkAllDecoders(bytes, envelope, random)
@@ -163,6 +165,7 @@ test(`the gossip decoders keep their invariants and their time and memory limits
     }
     if (!('malformed' in decodeGossipPacket(bytes, envelope))) accepted++
   }
+
   context.diagnostic(`${run} inputs, ${accepted} of them accepted as packets`)
   assert(accepted > run / 50, 'too few inputs were valid for a meaningful run')
   assert(readHeapBytes() - before < HEAP_GROWTH_BYTES, 'memory usage grew beyond the limit')

@@ -298,6 +298,7 @@ for (const good of VALID_CLUSTER_OBJECTS) {
       [...cluster.snapshotAddresses().values()],
       ['[["192.0.2.10"],["192.0.2.10"]]', '[["192.0.2.11"],["192.0.2.11"]]'],
     )
+
     for (const path of listMutablePaths(good.raw)) {
       for (const [description, value] of REPLACEMENT_VALUES) {
         count++
@@ -307,11 +308,13 @@ for (const good of VALID_CLUSTER_OBJECTS) {
           await cluster.stop() // Otherwise its timers keep the test process alive and hide the failure.
           throw new Error(`${formatKindAndName(good)} with ${description} at ${path.join('.')}`, { cause: error })
         }
+
         await cluster.stop()
         cluster = new InMemoryCluster(VALID_CLUSTER_OBJECTS)
         await cluster.start()
       }
     }
+
     context.diagnostic(`${count} substitutions`)
     await cluster.stop()
   })
@@ -339,6 +342,7 @@ test(`the controller and the speaker start with randomly corrupted objects and r
       fc.oneof({ weight: 3, arbitrary: fc.constant(good) }, buildMutatedArbitrary(good)),
     ),
   )
+
   const property = fc.asyncProperty(clusterStates, async (objects) => {
     const cluster = new InMemoryCluster(objects)
     const before = cluster.snapshotAddresses()
@@ -352,6 +356,7 @@ test(`the controller and the speaker start with randomly corrupted objects and r
           assert.deepEqual(parseAssignedIps(after.get(key)), parseAssignedIps(addresses), key)
         }
       }
+
       for (const good of VALID_CLUSTER_OBJECTS) cluster.put(good)
       await cluster.waitForIdle()
       assert.deepEqual(cluster.listProblems(), [])
@@ -362,5 +367,6 @@ test(`the controller and the speaker start with randomly corrupted objects and r
       await cluster.stop() // Otherwise its timers keep the test process alive and hide a failure.
     }
   })
+
   await fc.assert(property, { numRuns: RUNS, seed: SEED, endOnFailure: false })
 })

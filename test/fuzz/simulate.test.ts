@@ -40,11 +40,13 @@ async function simulate(args: readonly string[]): Promise<{ text: string; status
 test(`metallb simulate exits with 0 or 1 and prints the documented JSON for mutated manifests (seed ${SEED}, ${SECONDS} s)`, async (context) => {
   const random = createSeededRandom(SEED)
   const stopAt = performance.now() + SECONDS * 1000
+
   let run = 0
   for (; performance.now() < stopAt || run < MIN_RUNS; run++) {
     const [first, second] = [generateMutatedManifest(random), generateMutatedManifest(random)]
     writeFileSync(FIRST_FILE, first)
     writeFileSync(SECOND_FILE, second)
+
     const start = readNormalizedCpuMs()
     try {
       const { text, status } = await simulate(run % 2 === 0 ? [FIRST_FILE] : [FIRST_FILE, '--then', SECOND_FILE])
@@ -59,6 +61,7 @@ test(`metallb simulate exits with 0 or 1 and prints the documented JSON for muta
       throw new Error(`seed ${SEED}, run ${run}: ${inputs}`, { cause: error })
     }
   }
+
   context.diagnostic(`${run} inputs`)
 })
 

@@ -82,8 +82,10 @@ test('examples/istio has a valid GlobalService whose weights match the Istio rou
   const [globalServiceYaml = '', istioYaml = ''] = ['global-service', 'mesh'].map((name) =>
     readFileSync(join(ROOT, `examples/istio/${name}.yaml`), 'utf8'),
   )
+
   const checked = spawnSync(join(ROOT, 'bin/metallb'), ['check', '-'], { input: globalServiceYaml, encoding: 'utf8' })
   assert.equal(checked.status, 0, checked.stdout)
+
   const weights = getNestedList(parseYamlDocuments(globalServiceYaml)[0], 'spec', 'clusters').map((one) => [
     getNestedField(one, 'name'),
     getNestedField(one, 'weight'),
@@ -92,6 +94,7 @@ test('examples/istio has a valid GlobalService whose weights match the Istio rou
     ['old', 95],
     ['new', 5],
   ])
+
   const [rule, routing] = parseYamlDocuments(istioYaml)
   const clusters = new Map(
     getNestedList(rule, 'spec', 'subsets').map((one) => [

@@ -42,6 +42,7 @@ for (const name of names) {
     const objects = readObjects(name)
     const expected = stripLocations((await runSimulate(join(CONTRACT, name))).text)
     const shuffled = fc.shuffledSubarray(objects, { minLength: objects.length })
+
     await fc.assert(
       fc.asyncProperty(
         shuffled,
@@ -53,6 +54,7 @@ for (const name of names) {
             writeFileSync(file, part.map((object) => JSON.stringify(object)).join('\n---\n'))
             return file
           })
+
           const found = await runSimulate((isReversed ? files.toReversed() : files).join(' '))
           assert.deepEqual(stripLocations(found.text), expected)
         },
@@ -64,6 +66,7 @@ for (const name of names) {
   test(`simulate output for ${name} is canonical and deterministic`, async () => {
     const [one, two] = [await runSimulate(join(CONTRACT, name)), await runSimulate(join(CONTRACT, name))]
     assert.equal(one.text, two.text)
+
     const lists = ['services', 'pools'] as const
     const value = parseJsonLossless(one.text)
     assert(typeof value === 'object' && value !== null)
@@ -76,6 +79,7 @@ for (const name of names) {
       'ignored',
       'assumptions',
     ])
+
     for (const key of lists) {
       const list: unknown = Reflect.get(value, key)
       assert(Array.isArray(list))

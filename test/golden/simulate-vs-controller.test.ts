@@ -110,6 +110,7 @@ test('metallb simulate allocates the same addresses as the controller for random
         const firstNames = new Set<string>(one.map(({ name }) => name))
         const secondNames = new Set<string>(two.map(({ name }) => name))
         const deleted = chosen.filter((name) => firstNames.has(name) && !secondNames.has(name))
+
         assert.deepEqual(
           await allocateWithSimulate(first, second, deleted),
           await allocateWithController(first, second, deleted),

@@ -22,9 +22,11 @@ const DETECTION_EXPIRED = 'down peer: BFD: no packet received for 300 ms (Contro
 test('two BFD routers come Up, negotiate intervals with a Poll Sequence, and then send identical packets', async () => {
   const { clock, network } = createBfdSimulation()
   const [a, b] = [new SimBfdRouter({ clock, network }, ADDRESS_A), new SimBfdRouter({ clock, network }, ADDRESS_B)]
+
   a.configure(buildBfdConfig(ADDRESS_B, { transmitMs: 50, receiveMs: 60, detectMult: 5 }))
   await clock.advance(5000)
   assert.deepEqual([a.isUp, b.isUp, a.view.state], [false, null, 'Down'])
+
   b.configure(buildBfdConfig(ADDRESS_A))
   await clock.advance(20)
   assert.deepEqual([a.isUp, b.isUp, a.reports, b.reports], [true, true, ['up peer'], ['up peer']])
@@ -37,6 +39,7 @@ test('two BFD routers come Up, negotiate intervals with a Poll Sequence, and the
   )
   assert.deepEqual(a.view.remoteTimers, { transmitMs: 100, receiveMs: 100, detectMult: 3, echoMs: 0 })
   assert.equal(a.view.remoteDiscriminator, b.view.localDiscriminator)
+
   const sentCount = a.sent.length
   await clock.advance(10_000)
   const laterPackets = a.sent.slice(sentCount)
@@ -407,6 +410,7 @@ test('single-hop and multihop BFD sessions for IPv4 and IPv6 run independently',
     new SimBfdRouter({ clock, network }, ADDRESS_A, [a6]),
     new SimBfdRouter({ clock, network }, ADDRESS_B, [b6]),
   ]
+
   a.configure(...buildSingleAndMultihopConfigs(ADDRESS_B), ...buildSingleAndMultihopConfigs(b6, a6, '6'))
   b.configure(...buildSingleAndMultihopConfigs(ADDRESS_A), ...buildSingleAndMultihopConfigs(a6, b6, '6'))
   await clock.advance(200)
@@ -417,6 +421,7 @@ test('single-hop and multihop BFD sessions for IPv4 and IPv6 run independently',
       ['Up', 'Up', 'Up', 'Up'],
     ],
   )
+
   a.configure(buildBfdConfig(ADDRESS_B, {}, { name: 'far', link: null }))
   await clock.advance(5000)
   assert.deepEqual(

@@ -218,6 +218,8 @@ test('a BGP session closes after 8 minutes if the peer sends but never reads (RF
     { neverReads: true },
   )
   await sim.waitUntil(() => near.isUp, 5000, 'the session is up')
+
+  // The speaker writes until the send buffer is full.
   const codecOptions = near.negotiated?.codecOptions
   assert.ok(codecOptions)
   const bytes = encodeBgpMessage(endOfRib, codecOptions)
@@ -228,8 +230,10 @@ test('a BGP session closes after 8 minutes if the peer sends but never reads (RF
   }
   assert.ok(written < 1_000_000, 'send() must signal backpressure')
   assert.ok(near.session.getStatus().waitingBytes > 0)
+
   await sim.clock.advance(7 * MINUTE_MS)
   assert.deepEqual(near.log, ['up'])
+
   await sim.waitUntil(() => !near.isUp, 2 * MINUTE_MS, 'the session closes')
   assert.equal(near.log[1], 'down: send hold timer expired: the peer has read nothing for 480 s')
 })
@@ -342,21 +346,28 @@ test('a stopped or Established BGP session rejects incoming connections with a N
     await sim.clock.advance(10)
     return new ScriptedBgpPeer(await dialled)
   }
+
+  // The session has not started yet.
   const early = await dial()
   await sim.clock.advance(10)
   assert.deepEqual([early.messageNames, early.isClosed], [['notification 6/5'], true])
+
   speaker.session.start()
   const first = await dial()
   first.sendHandshake()
   await sim.clock.advance(10)
   assert.equal(speaker.isUp, true)
+
+  // The session is Established now.
   const second = await dial()
   second.sendHandshake()
   await sim.clock.advance(10)
   assert.deepEqual([second.messageNames, second.isClosed], [['open', 'notification 6/7'], true])
+
   const silent = await dial()
   await sim.clock.advance(MINUTE_MS + 10)
   assert.equal(silent.notification, '4/0')
+
   assert.deepEqual([speaker.isUp, speaker.log], [true, ['up']])
 })
 
@@ -380,6 +391,7 @@ test('a BGP session keeps at most 8 sockets open when a peer connects repeatedly
       },
     }
   }
+
   for (const isStarted of [false, true]) {
     if (isStarted) session.start()
     for (let id = 0; id < 10_000; id++) session.accept(dial(id))
@@ -405,6 +417,7 @@ test('a BGP session survives randomly corrupted messages and eventually re-estab
         peer.sendRaw(bytes.subarray(0, Math.ceil(sim.random() * 2 * bytes.length)))
       }
     })
+
     await sim.clock.advance(10 * MINUTE_MS)
     assert.ok(near.dials.length < 12, `seed ${seed}: ${near.dials.length} dials`)
     assert.equal(peers.filter(({ isClosed }) => !isClosed).length <= 1, true, `seed ${seed}`)

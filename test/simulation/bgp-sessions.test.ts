@@ -136,10 +136,12 @@ test('a BGP session detects an unresponsive peer at hold timer expiry and reconn
   const sim = new BgpSessionSimulation()
   const { near, far } = await startEstablishedPair(sim)
   await sim.clock.advance(5 * MINUTE_MS)
+
   sim.network.kill(PEER_ADDRESS)
   far.process.kill()
   const lostAt = sim.nowSeconds()
   await sim.waitUntil(() => !near.isUp, 2 * MINUTE_MS, 'the failure is detected')
+
   const noticedAfter = sim.nowSeconds() - lostAt
   assert.ok(noticedAfter > 60 && noticedAfter <= 90, `${noticedAfter} s`)
   assert.equal(near.log[1], 'down: hold time expired: no message received from the peer for 90 s')
@@ -147,6 +149,7 @@ test('a BGP session detects an unresponsive peer at hold timer expiry and reconn
     near.session.getStatus().lastError?.reason,
     'hold time expired: no message received from the peer for 90 s',
   )
+
   await sim.clock.advance(30 * MINUTE_MS)
   const restarted = await BgpSessionHost.create(sim, {
     address: PEER_ADDRESS,
@@ -250,13 +253,16 @@ test('BGP graceful restart sends no NOTIFICATION, sets the R bit, and keeps rout
   const sim = new BgpSessionSimulation()
   const config = { ...LOCAL_SESSION_CONFIG, gracefulRestart }
   const { near, far } = await startEstablishedPair(sim, { config })
+
   near.session.stop({ kind: 'handover', text: '' })
   await sim.clock.advance(100)
   near.process.kill()
   sim.network.kill(LOCAL_ADDRESS)
+
   assert.deepEqual(far.log, ['up', 'down: the peer has closed the connection'])
   assert.equal(far.session.getStatus().counters.received.notification, 0)
   assert.deepEqual(far.session.getStatus().stale, ['ipv4', 'ipv6'])
+
   const restarted = await BgpSessionHost.create(sim, {
     address: LOCAL_ADDRESS,
     peer: PEER_ADDRESS,
@@ -266,6 +272,7 @@ test('BGP graceful restart sends no NOTIFICATION, sets the R bit, and keeps rout
   restarted.session.start()
   await sim.waitUntil(() => restarted.isUp && far.isUp, 10_000, 'the session is re-established')
   assert.equal(far.negotiated?.peerRestart?.restarting, true)
+
   const codecOptions = restarted.negotiated?.codecOptions
   assert.ok(codecOptions)
   for (const family of ['ipv4', 'ipv6'] as const) {

@@ -304,8 +304,10 @@ test('a BGP peer that stops reading does not delay other peers, and its send buf
   const { sim, node, received } = await startWithThreeRouters()
   const [slow] = received
   assert.ok(slow)
+
   sim.network.suspend(ADDRESSES[0])
   slow.process.stop()
+
   let maxWaitingBytes = 0
   const started = sim.clock.monotonicMs()
   for (let round = 1; round <= 9; round++) {
@@ -316,6 +318,7 @@ test('a BGP peer that stops reading does not delay other peers, and its send buf
         buildPeerRoutes(NAMES, getHostPrefix(n), { largeCommunities: [`64500:${round}:${n}`] }),
       )
     }
+
     const isDelivered = () =>
       received
         .slice(1)
@@ -323,12 +326,15 @@ test('a BGP peer that stops reading does not delay other peers, and its send buf
           ({ routes }) => routes.get(getHostPrefix(999))?.attributes.largeCommunities?.[0] === `64500:${round}:999`,
         )
     await sim.waitUntil(isDelivered, 1000, `round ${round} reaches the peers that read`)
+
     const { session, routes } = node.getPeerStatus('tor0')
     maxWaitingBytes = Math.max(maxWaitingBytes, session.waitingBytes)
     assert.ok(routes.pending <= 1001, `${routes.pending} pending prefixes`)
   }
+
   assert.ok(maxWaitingBytes > 32_768 && maxWaitingBytes < 140_000, `${maxWaitingBytes} bytes`)
   assert.ok(sim.clock.monotonicMs() - started < 60_000, "the test must finish before the slow peer's session times out")
+
   sim.network.resume(ADDRESSES[0])
   slow.process.continue()
   const isLatest = () => slow.routes.get(getHostPrefix(999))?.attributes.largeCommunities?.[0] === '64500:9:999'

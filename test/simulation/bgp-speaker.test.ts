@@ -199,12 +199,14 @@ test('with three nodes and two routers, each router receives its planned routes 
   ]
   const peerConfigs = routers.map(({ address }, at) => buildPeerConfig(`tor${at}`, address))
   const nodes = addresses.map((address) => new SimBgpNode(sim, address))
+
   for (const { speaker } of nodes) {
     speaker.set('a', buildPeerRoutes(['tor0', 'tor1'], PREFIX_A))
     speaker.set('b', buildPeerRoutes(['tor1'], PREFIX_B))
     speaker.markPlanned()
     speaker.configure(peerConfigs)
   }
+
   const hasPrefixes = (router: SimBgpRouter | undefined, expected: readonly string[]): boolean =>
     addresses.every((node) => router?.getSession(node).prefixes.join() === expected.join())
   await sim.waitUntil(
@@ -213,6 +215,7 @@ test('with three nodes and two routers, each router receives its planned routes 
     'all routes are received',
   )
   await Promise.all(nodes.map(({ speaker }) => speaker.waitForFlush()))
+
   const hops = addresses.map((node) => routers[1]?.getSession(node).routes.get(PREFIX_B)?.nextHops)
   assert.deepEqual(hops, [['10.0.0.1'], ['10.0.0.2'], ['10.0.0.3']])
   for (const router of routers) {

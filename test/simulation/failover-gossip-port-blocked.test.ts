@@ -46,6 +46,7 @@ for (const seed of [1, 2]) {
       )
     }
     assert.equal(formatFindings(cluster.getNode(2)), '')
+
     cluster.crash(cluster.getNode(2))
     await cluster.advance(FAILOVER_MS)
     const record = cluster.startRecording(cluster.ips, 200)
@@ -56,6 +57,7 @@ for (const seed of [1, 2]) {
         assert.match(formatFindings(end), /^gossipPortBlocked: The speakers on node0 and node1 .* Open port 7946/)
       }
     }
+
     cluster.network.heal()
     assert.ok(await cluster.runUntil(() => ends.every((end) => formatFindings(end) === ''), 20_000))
     assert.deepEqual([record.stop().maxDuplicateMs, record.maxUnansweredMs, record.changeCount], [0, 0, 0])

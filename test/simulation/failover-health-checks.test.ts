@@ -87,10 +87,12 @@ test('a shared address has one owner, and its health check applies only while al
   })
   const [ip = ''] = cluster.ips
   const first = cluster.getOwner(ip)
+
   for (const node of cluster.nodes) if (node !== first) node.healthyPorts.add(PORT)
   await cluster.advance(RISE_MS + FALL_MS)
   const second = cluster.getOwner(ip)
   assert.notEqual(second, first)
+
   for (const { port, owner } of [
     { port: PORT, owner: second },
     { port: PORT + 1, owner: first },
@@ -103,6 +105,7 @@ test('a shared address has one owner, and its health check applies only while al
     await cluster.advance(100)
     assert.deepEqual(cluster.listResponders(ip), [owner.name], `the other Service uses health check port ${port}`)
   }
+
   cluster.api.delete('Service', 'other', `web-${ip.replaceAll('.', '-')}`)
   await cluster.advance(100)
   assert.deepEqual(cluster.listResponders(ip), [second.name])

@@ -16,10 +16,12 @@ test('a cloned node logs the name conflict and announces nothing until the origi
   const original = cluster.getOwner(cluster.ips[0] ?? '')
   const ips = cluster.listOwnedAddresses(original)
   const record = cluster.startRecording()
+
   const clone = await cluster.addSpeaker(CLONE_INDEX, { name: original.name })
   let hasStarted = false
   const started = clone.speaker.start().then(() => (hasStarted = true))
   await cluster.advance(60_000)
+
   assert.deepEqual([cluster.listOwnedAddresses(clone), hasStarted], [[], false])
   assert.deepEqual(
     [record.stop().changeCount, cluster.countLogEvents('deathRefuted'), cluster.countLogEvents('speakerLost')],
@@ -28,6 +30,7 @@ test('a cloned node logs the name conflict and announces nothing until the origi
   const logEntry = clone.log.find(({ event }) => event === 'nameInUse')
   assert.ok(logEntry?.level === 'error')
   for (const address of [original.address, clone.address]) assert.ok(logEntry.msg.includes(address), logEntry.msg)
+
   cluster.crash(original)
   await cluster.advance(DETECTOR_GRACE_MS + 500)
   assert.deepEqual(cluster.findOwnershipViolations(), [])

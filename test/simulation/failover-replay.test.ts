@@ -56,21 +56,26 @@ for (const seed of [5, 6, 7]) {
   test(`a restarted speaker whose clock is behind refutes its replayed leave message within 2 s (seed ${seed})`, async () => {
     const cluster = await SimSpeakerCluster.startAll({ nodes: 3, seed }, KEY)
     const captured = captureGossip(cluster)
+
     const before = cluster.getNode(2)
     await cluster.terminate(before)
     const leave = captured.filter(({ from }) => from.address === before.address).slice(0, 1)
+
     for (const number of [0, 1]) {
       await cluster.terminate(cluster.getNode(number))
       await cluster.restart(number, KEY)
       await cluster.advance(5000)
     }
+
     cluster.clock.stepWallClock(-3_600_000)
     const restarted = await cluster.restart(2, KEY)
     await cluster.advance(5000)
+
     const owned = cluster.listOwnedAddresses(restarted)
     const record = cluster.startRecording(cluster.ips, 50)
     replay(cluster, leave, [formatSimNodeAddress(0), formatSimNodeAddress(1)])
     await cluster.advance(5000)
+
     assert.deepEqual(
       [record.stop().maxUnansweredMs, cluster.listOwnedAddresses(restarted), cluster.findOwnershipViolations()],
       [0, owned, []],
@@ -92,6 +97,8 @@ for (const nodes of [3, 10]) {
   test(`memberlist declares one of ${nodes} nodes dead although an attacker keeps releasing its delayed BFD packets`, async () => {
     const cluster = await SimSpeakerCluster.startAll({ nodes, services: 30 }, KEY)
     const victim = cluster.getOwner(cluster.ips[0] ?? '')
+
+    // The attacker holds back the victim's BFD packets, and releases one to each node every 250 ms.
     const delayed = new Map<string, WireDatagram[]>()
     cluster.network.onDatagram = (datagram) => {
       const { from, to } = datagram
@@ -99,6 +106,7 @@ for (const nodes of [3, 10]) {
       if (isDelayed) delayed.set(to.address, [...(delayed.get(to.address) ?? []), datagram])
       return isDelayed
     }
+
     let packetsLeft = 0
     const releaseNext = () => {
       packetsLeft = 0
@@ -110,9 +118,11 @@ for (const nodes of [3, 10]) {
       cluster.clock.after(250, releaseNext)
     }
     releaseNext()
+
     const before = cluster.startRecording()
     await cluster.advance(8000)
     assert.equal(before.stop().changeCount, 0)
+
     cluster.crash(victim)
     assert.ok(await cluster.waitForUniqueOwners(MEMBERLIST_OVERRIDE_MS))
     assert.ok(packetsLeft > 10, 'delayed BFD packets must still be arriving')
@@ -147,20 +157,24 @@ test('a node that changed its IP keeps its name when an attacker at the old IP r
   const captured = captureGossip(cluster)
   await cluster.start([KEY, KEY, KEY])
   await cluster.advance(5000)
+
   const before = cluster.getNode(1)
   cluster.crash(before)
   const replayed = captured.filter(({ from }) => from.address === before.address)
   const restarted = await cluster.restart(NEW_ADDRESS_INDEX, { ...KEY, name: before.name })
   await cluster.advance(FORGOTTEN_MS)
   const owned = cluster.listOwnedAddresses(restarted)
+
   const [oldEndpoint, newEndpoint] = [before, restarted].map(({ address }) => ({ address, port: MEMBERLIST_PORT }))
   assert.ok(oldEndpoint && newEndpoint && owned.length > 0)
   const relayed = await startTcpRelay(cluster, oldEndpoint, newEndpoint)
+
   const record = cluster.startRecording(cluster.ips, 50)
   for (let times = 0; times < 5; times++) {
     replay(cluster, replayed, [restarted.address])
     await cluster.advance(3000)
   }
+
   assert.ok(relayed.passed > 0, 'the node must have contacted its old address')
   assert.deepEqual(
     [cluster.countLogEvents('nameInUse'), record.stop().changeCount, cluster.listOwnedAddresses(restarted)],
@@ -177,6 +191,7 @@ for (const { clocks, behindMs, maxDisruptionMs } of [
     const captured = captureGossip(cluster)
     await cluster.start([KEY, KEY, KEY, KEY])
     await cluster.advance(5000)
+
     cluster.crash(cluster.getNode(3))
     await cluster.advance(5000)
     cluster.clock.stepWallClock(-behindMs)
@@ -185,6 +200,7 @@ for (const { clocks, behindMs, maxDisruptionMs } of [
       await cluster.restart(number, KEY)
       await cluster.advance(5000)
     }
+
     const replayed = captured.splice(0).toSorted(() => cluster.random() - 0.5)
     const owned = cluster.ips.map((ip) => cluster.listResponders(ip))
     const record = cluster.startRecording(cluster.ips, 10)
@@ -194,6 +210,7 @@ for (const { clocks, behindMs, maxDisruptionMs } of [
       await cluster.advance(50)
     }
     await cluster.advance(5000)
+
     context.diagnostic(
       `${replayed.length} packets; unannounced for ${record.stop().maxUnansweredMs} ms, several owners for ${record.maxDuplicateMs} ms`,
     )
@@ -208,6 +225,7 @@ test('replayed gossip about a dead node misleads a freshly started speaker only 
   const captured = captureGossip(cluster)
   await cluster.start([KEY, KEY, KEY, KEY])
   await cluster.advance(5000)
+
   const dead = cluster.getNode(3)
   cluster.crash(dead)
   const replayed = captured.filter(({ from }) => from.address === dead.address)
@@ -215,6 +233,7 @@ test('replayed gossip about a dead node misleads a freshly started speaker only 
   await cluster.terminate(cluster.getNode(0))
   await cluster.restart(0, KEY)
   await cluster.advance(5000)
+
   const spans: number[] = []
   for (let times = 0; times < 3; times++) {
     const record = cluster.startRecording(cluster.ips, 100)
@@ -222,6 +241,7 @@ test('replayed gossip about a dead node misleads a freshly started speaker only 
     await cluster.advance(FORGOTTEN_MS)
     spans.push(record.stop().maxUnansweredMs)
   }
+
   context.diagnostic(`addresses were unannounced for ${spans.join(', ')} ms`)
   assert.ok((spans[0] ?? 0) <= 8000)
   assert.deepEqual(spans.slice(1), [0, 0])

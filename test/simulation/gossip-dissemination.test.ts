@@ -34,17 +34,20 @@ test('under 30 % packet loss, a metadata update reaches nearly all members withi
   const quiet = await cluster.createNode({ name: 'quiet', address: '10.5.5.5' }, { config })
   await cluster.runUntilSettled(quiet.gossip.join([{ address: speaker.address, port: 7946 }]))
   await cluster.clock.advance(2_000)
+
   cluster.network.setLoss(quiet.address, '*', 0.3)
   // Block traffic between the other members, so that each can get the update only directly from the sender.
   for (const node of cluster.nodes) {
     for (const other of cluster.nodes) if (node !== other) cluster.network.setLoss(node.address, other.address, 1)
   }
+
   let known = 0
   for (let time = 0; time < 10; time++) {
     quiet.gossip.setMeta(Buffer.from(`m${time}`))
     await cluster.clock.advance(500)
     known += cluster.nodes.filter(({ changes }) => changes.some(({ meta }) => meta === `m${time}`)).length
   }
+
   assert.ok(known > 187, `${known} of 200`)
   cluster.close()
   quiet.gossip.close()

@@ -28,6 +28,7 @@ for (const { nodes, withinMs } of [
   test(`memberlist declares a crashed node of ${nodes} dead everywhere within ${withinMs / 1000} s, without false positives`, async () => {
     const cluster = await SimMemberlistCluster.start(nodes, { seed: nodes })
     await cluster.clock.advance(3_000)
+
     const victim = cluster.node(1)
     cluster.crash(victim)
     const crashedMs = cluster.clock.monotonicMs()
@@ -36,6 +37,7 @@ for (const { nodes, withinMs } of [
       cluster.clock.monotonicMs() - crashedMs >= 4_000,
       'the node must get the full suspicion timeout to refute',
     )
+
     await cluster.clock.advance(90_000)
     const transitions = new Set(
       cluster.nodes.flatMap(({ changes }) => changes.map(({ memberName, state }) => `${memberName} ${state}`)),
@@ -239,6 +241,7 @@ test('under 30 % packet loss for 10 minutes, a member falsely declared dead is a
     const cluster = await SimMemberlistCluster.start(nodes, { seed })
     cluster.network.setLoss('*', '*', 0.3)
     await cluster.clock.advance(600_000)
+
     for (const { changes } of cluster.nodes) {
       for (const [index, { memberName, state, atMs }] of changes.entries()) {
         if (state !== 'dead') continue
@@ -249,6 +252,7 @@ test('under 30 % packet loss for 10 minutes, a member falsely declared dead is a
     }
     cluster.close()
   }
+
   context.diagnostic(`${deaths} false dead declarations, counted per observer, in 40 minutes over four clusters`)
   assert.ok(deaths <= 8)
 })

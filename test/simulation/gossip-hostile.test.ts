@@ -112,6 +112,7 @@ test('memberlist survives 20,000 corrupted datagrams and 500 corrupted streams, 
   const cluster = await SimMemberlistCluster.start(3)
   const attacker = await Attacker.create(cluster)
   const random = createSeededRandom(99)
+
   const packets = SAMPLES.map((message) => encodeGossipPacket([encodeGossipMessage(message)], PLAINTEXT_ENVELOPE))
   packets.push(
     encodeGossipPacket(SAMPLES.map(encodeGossipMessage), PLAINTEXT_ENVELOPE),
@@ -120,6 +121,7 @@ test('memberlist survives 20,000 corrupted datagrams and 500 corrupted streams, 
   const streams = [buildPushPull(3), ...SAMPLES].map((message) =>
     encodeGossipStream(encodeGossipMessage(message), PLAINTEXT_ENVELOPE),
   )
+
   for (let i = 0; i < 20_000; i++) {
     attacker.send(cluster.node(i % 3), corrupt(packets[i % packets.length] ?? NO_BYTES, random))
     if (i % 40 === 0) {
@@ -131,6 +133,7 @@ test('memberlist survives 20,000 corrupted datagrams and 500 corrupted streams, 
     }
   }
   await cluster.clock.advance(120_000)
+
   assert.ok(cluster.isConverged())
   const drops = cluster.nodes.flatMap(({ gossip }) => Object.values(gossip.counters().drops))
   assert.ok(drops.reduce((sum, count) => sum + count, 0) > 5_000, 'dropped packets must be counted')
@@ -142,6 +145,7 @@ test('fake members from push/pull or alive messages cannot grow the member table
   const attacker = await Attacker.create(cluster)
   const [first] = cluster.nodes
   assert.ok(first)
+
   const memberCounts: number[] = []
   // The accepted push/pull size grows with the number of known members.
   for (const count of [9_000, 3_000, 9_000]) {
@@ -152,11 +156,13 @@ test('fake members from push/pull or alive messages cannot grow the member table
     memberCounts.push(first.gossip.members().length)
   }
   assert.deepEqual(memberCounts, [2, 3_002, 9_002])
+
   for (let i = 0; i < 2_000; i++) {
     attacker.sendMessages(first, buildAlive(`m${i}`))
     if (i % 200 === 0) await cluster.clock.advance(1)
   }
   await cluster.clock.advance(20)
+
   assert.equal(first.gossip.members().length, MAX_MEMBERS)
   assert.ok(first.gossip.counters().queued <= MAX_MEMBERS)
   assert.equal(cluster.getMemberState(first, cluster.node(1)), 'alive')
@@ -228,6 +234,7 @@ test("memberlist replies to a non-member's ping with one small ack, and ignores 
 test('memberlist limits inbound streams to 256, concurrent push/pull replies to 128, and closes all at the timeout', async () => {
   const cluster = await SimMemberlistCluster.start(2)
   const attacker = await Attacker.create(cluster)
+
   const state = { open: 0, answered: 0, closed: 0 }
   const streams: ByteStream[] = []
   for (let i = 0; i < 300; i++) {
@@ -243,12 +250,14 @@ test('memberlist limits inbound streams to 256, concurrent push/pull replies to 
   }
   await cluster.clock.advance(100)
   assert.equal(state.open - state.closed, 256)
+
   for (const stream of streams) {
     stream.write(encodeGossipStream(encodeGossipMessage(buildPushPull(1)), PLAINTEXT_ENVELOPE))
   }
   await cluster.clock.advance(100)
   assert.ok(state.answered <= 128, `${state.answered} replies`)
   assert.ok(state.answered > 100)
+
   await cluster.clock.advance(11_000)
   assert.equal(state.closed, 300)
   assert.equal(await cluster.runUntilSettled(cluster.node(1).gossip.resync()), true)
@@ -345,6 +354,8 @@ for (const { client, hosts, answered } of [
   test(`with gossip encryption and connections from 300 external addresses, ${client} ${answered ? 'can' : 'cannot'} complete a slow push/pull`, async () => {
     const cluster = await SimMemberlistCluster.start(2, { key: KEY, hosts: () => hosts })
     const to = { address: cluster.node(0).address, port: PORT }
+
+    // The client sends the start of its message before the flood, and the rest after it.
     const slow = await cluster.runUntilSettled((await Attacker.create(cluster)).connect(cluster.node(0)))
     let receivedBytes = 0
     slow.listen({ onData: ({ length }) => (receivedBytes += length), onEnd() {}, onClose() {} })
@@ -354,11 +365,13 @@ for (const { client, hosts, answered } of [
       verifyOutgoing: true,
     })
     slow.write(message.subarray(0, 50))
+
     for (let number = 0; number < 300; number++) {
       const externalHost = cluster.network.addHost(`10.77.${number >> 8}.${number & 255}`)
       const stream = await cluster.runUntilSettled(externalHost.connectStream(to, { timeoutMs: 1_000 }))
       stream.listen({ onData() {}, onEnd() {}, onClose() {} })
     }
+
     slow.write(message.subarray(50))
     await cluster.clock.advance(100)
     assert.equal(receivedBytes > 0, answered)

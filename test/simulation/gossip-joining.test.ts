@@ -110,6 +110,7 @@ test('memberlist rejects a second node with a name in use and keeps the original
 test('a rolling restart of ten members causes no suspicion, and each is absent only while it is down', async () => {
   const cluster = await SimMemberlistCluster.start(10)
   await cluster.clock.advance(2_000)
+
   for (let number = 0; number < 10; number++) {
     const old = cluster.node(number)
     await cluster.runUntilSettled(old.gossip.leave(500))
@@ -119,6 +120,7 @@ test('a rolling restart of ten members causes no suspicion, and each is absent o
       await cluster.clock.runUntil(() => others.every((node) => cluster.getMemberState(node, old) === 'left'), 1_000),
     )
     await cluster.clock.advance(2_000)
+
     const fresh = await cluster.add({ meta: Buffer.from('new') }, number)
     assert.ok((await cluster.runUntilSettled(fresh.gossip.join(others.map(getEndpoint)))) >= 8)
     assert.ok(
@@ -126,6 +128,7 @@ test('a rolling restart of ten members causes no suspicion, and each is absent o
       `${fresh.name} must be alive again on all members`,
     )
   }
+
   await cluster.clock.advance(30_000)
   assert.ok(cluster.isConverged())
   assert.deepEqual([cluster.listTransitions('suspect'), cluster.listTransitions('dead')], [[], []])

@@ -69,6 +69,7 @@ test('a crash among 1,000 members is detected by all within 25 s, without false 
   const config = buildLanConfig({ enableCompression: false })
   for (let number = 0; number < 1000; number++) await cluster.add({ known, config })
   await cluster.clock.advance(1_000)
+
   const victim = cluster.node(500)
   cluster.crash(victim)
   const rest = cluster.nodes.filter((node) => node !== victim)
@@ -78,6 +79,7 @@ test('a crash among 1,000 members is detected by all within 25 s, without false 
       25_000,
     ),
   )
+
   const transitions = new Set(
     cluster.nodes.flatMap(({ changes }) => changes.map(({ memberName, state }) => `${memberName} ${state}`)),
   )

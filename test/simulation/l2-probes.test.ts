@@ -194,6 +194,7 @@ test('a speaker sends ARP/NDP probes for an address that it is not eligible to a
 
 test("the speaker's ARP/NDP probes report an address as unresponsive after four attempts, and clear it when it replies again", async () => {
   const fixture = await ProbeFixture.start([{}, {}])
+
   fixture.isDropped = (ip) => ip === '10.20.0.3'
   assert.ok(await fixture.cluster.runUntil(() => fixture.reports.length > 0, 15_000))
   assert.match(
@@ -205,12 +206,14 @@ test("the speaker's ARP/NDP probes report an address as unresponsive after four 
     times.slice(1).map((atMs, at) => atMs - (times[at] ?? 0) >= 1000),
     [true, true, true],
   )
+
   await fixture.cluster.advance(40_000) // Ends before the periodic report at one minute.
   assert.deepEqual(
     [fixture.events.length, fixture.reports.length],
     [1, 1],
     'a persistent failure must be reported only once',
   )
+
   fixture.isDropped = () => false
   assert.ok(await fixture.cluster.runUntil(() => fixture.reports.at(-1)?.failures.size === 0, 15_000))
 })

@@ -172,6 +172,7 @@ test('the controller patches the status of an oversized object without writing i
     clock: systemClock,
     getOwner: () => null,
   }
+
   const write = buildStatusWrite(
     object,
     { ips: [], pool: null, condition, announced: null, isExternallyManaged: true },
@@ -179,6 +180,7 @@ test('the controller patches the status of an oversized object without writing i
   )
   api.responses.push({})
   await createStatusWriter({ ...options, component: 'controller' }).writeStatus(write)
+
   const [request] = api.requests
   assert.equal(request?.contentType, 'application/strategic-merge-patch+json')
   assert.deepEqual(request.body, {

@@ -106,6 +106,7 @@ test('a speaker dials a BGPPeer, and starts exporting its metrics, only when the
   const sim = new PeeringSimulation(buildTorPeer({ sourceAddress: NODE_IPV4 }))
   const tor = (await sim.startRouter(TOR_ADDRESS)).getSession(NODE_IPV4)
   const node = await new PeeringNode(sim, { links: [LINK_WITHOUT_ADDRESSES] }).start()
+
   await sim.advance(10_000)
   assert.deepEqual([node.getPeerState(), node.sockets.dials], ['sourceAddressMissing', []])
   assert.doesNotMatch(await node.metrics.render(), /^metallb_bgp_\w+\{/m)
@@ -114,12 +115,15 @@ test('a speaker dials a BGPPeer, and starts exporting its metrics, only when the
     [],
     'a missing sourceAddress must not be a configuration error',
   )
+
   node.links.replace([ETH0])
   await sim.waitUntil(() => tor.prefixes.includes(SERVICE_PREFIX), 10_000, 'the router has the route')
   assert.equal(node.sockets.dials.at(-1)?.from, NODE_IPV4)
+
   node.links.replace([LINK_WITHOUT_ADDRESSES])
   await sim.advance(1000)
   assert.equal(node.sessionEvents.at(-1), `down tor: this node no longer has the address ${NODE_IPV4}`)
+
   await sim.advance(60_000)
   assert.equal(node.sockets.dials.length, 1, 'the peer must not be dialled again')
   assert.match(await node.metrics.render(), /^metallb_bgp_session_up\{peer="10\.0\.0\.1:179"\} 0$/m)
@@ -176,15 +180,19 @@ test('an unnumbered BGPPeer waits for a router advertisement, keeps the session 
   const tor = (await sim.startRouter(ROUTER_LINK_LOCAL, DUAL_STACK, [NODE_LINK_LOCAL])).getSession(NODE_LINK_LOCAL)
   const other = (await sim.startRouter('fe80::2', DUAL_STACK, [NODE_LINK_LOCAL])).getSession(NODE_LINK_LOCAL)
   const node = await new PeeringNode(sim, { addresses: [NODE_LINK_LOCAL] }).start()
+
   await sim.advance(5000)
   assert.deepEqual([node.getPeerState(), node.routers.watched], ['noNeighbor', ['eth0']])
+
   node.routers.setRouters('eth0', ROUTER_LINK_LOCAL)
   await sim.waitUntil(() => tor.prefixes.includes(SERVICE_PREFIX), 10_000, 'the router has the route')
   assert.deepEqual(node.sockets.dials.at(-1)?.to, { address: `${ROUTER_LINK_LOCAL}%eth0`, port: 179 })
+
   node.routers.setRouters('eth0')
   await sim.advance(10_000)
   node.routers.setRouters('eth0', 'fe80::2')
   await sim.waitUntil(() => other.prefixes.includes(SERVICE_PREFIX), 60_000, 'the other router has the route')
+
   sim.api.apply(...buildServiceObjects('later', ['192.0.2.9']))
   await sim.waitUntil(
     () => [tor, other].every(({ prefixes }) => prefixes.length === 2),
@@ -192,6 +200,7 @@ test('an unnumbered BGPPeer waits for a router advertisement, keeps the session 
     'both routers have both routes',
   )
   assert.deepEqual([tor.log, other.log], [['up'], ['up']])
+
   tor.session.stop({ kind: 'drain', text: '' })
   await sim.waitUntil(() => tor.log.length > 1, 1000, 'the first router has closed its session')
   await sim.advance(1000)
@@ -309,14 +318,19 @@ test('a Service of another class is announced in both families while its pool li
       1000,
       `the router has exactly the additional routes ${more.join()}`,
     )
+
   await sim.advance(500)
   await waitForRoutes()
+
   sim.api.apply(buildPoolWithClasses(['example.com/gateway']))
   await waitForRoutes('198.51.100.7/32', '2001:db8::7/128')
+
   sim.api.apply(buildPoolWithClasses(['example.com/other']))
   await waitForRoutes()
+
   sim.api.apply(buildPoolWithClasses(['example.com/gateway']))
   await waitForRoutes('198.51.100.7/32', '2001:db8::7/128')
+
   sim.api.delete('Service', 'default', 'gateway')
   await waitForRoutes()
   await node.stop()

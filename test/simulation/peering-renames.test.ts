@@ -29,6 +29,7 @@ test('renaming a BGPPeer and a pool sends no UPDATE and keeps the session, and l
   const { sim, node, tor } = await startConnectedNode({}, {}, { objects: [...many, ad] })
   await sim.advance(1000)
   const updates = tor.updates.length
+
   const steps = [
     () => sim.api.apply(buildRenamedPeer(), withReplacesAnnotation(buildPoolObject('new', ['192.0.2.0/24']), 'v4')),
     () => sim.api.apply(buildBgpAdvertisement('all', { peers: ['rack'], ipAddressPools: ['new'] })),
@@ -42,8 +43,10 @@ test('renaming a BGPPeer and a pool sends no UPDATE and keeps the session, and l
     assert.deepEqual([node.getPeerState('tor'), node.getPeerState('rack')], ['none', 'Established'])
     assert.deepEqual(node.bgpStatuses.get('default/web'), { peers: ['rack'] })
   }
+
   assert.deepEqual(node.sessionEvents, ['up tor', 'renamed tor', 'up rack'])
   assert.equal([...node.peering.stats.sent('rack')].length, 201)
+
   sim.api.apply(...buildServiceObjects('later', ['192.0.2.2']))
   await sim.waitUntil(() => tor.prefixes.includes('192.0.2.2/32'), 1000, 'the router has the new route')
   await node.stop()

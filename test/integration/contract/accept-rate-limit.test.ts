@@ -47,6 +47,7 @@ for (const { family, host, floodSources, other } of FAMILIES) {
     await once(server.listen({ port: 0, host: '::', backlog: 4 * CONNECTIONS }), 'listening')
     const address = server.address()
     const port = typeof address === 'object' ? (address?.port ?? 0) : 0
+
     const dialled: Socket[] = []
     t.after(() => {
       for (const socket of [...dialled, ...accepted]) socket.destroy()
@@ -57,6 +58,7 @@ for (const { family, host, floodSources, other } of FAMILIES) {
       dialled.push(socket)
       return socket
     }
+
     const flood = async (): Promise<number> => {
       const before = accepted.length
       for (let index = 0; index < CONNECTIONS; index++) dial(floodSources[index % floodSources.length] ?? '')
@@ -65,13 +67,18 @@ for (const { family, host, floodSources, other } of FAMILIES) {
       for (const endMs = performance.now() + 800; accepted.length < all && performance.now() < endMs; ) await sleep(10)
       return accepted.length - before
     }
+
     await waitUntilThrottled(flood)
+
+    // Clients on the link and from another source still connect.
     const [from = ''] = floodSources
     const near = await Promise.all(
       Array.from({ length: CONNECTIONS }, () => dialTcp({ to: { address: host, port }, from, timeoutMs: 900 })),
     )
     t.after(() => near.forEach((stream) => stream.destroy()))
     await once(dial(other), 'connect')
+
+    // The connections from before the limit still work.
     const received = dialled.slice(0, CONNECTIONS).map((socket) => once(socket, 'data'))
     for (const socket of accepted.slice(0, CONNECTIONS)) socket.write('still here')
     await Promise.all(received)

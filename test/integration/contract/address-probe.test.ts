@@ -30,15 +30,18 @@ test('ARP and NDP probes get replies from the native responder for Service addre
   runIp('address', 'add', '10.0.0.2/24', 'dev', 'far')
   // Both ends share one kernel, which by default ignores a request whose source is a local address.
   writeFileSync('/proc/sys/net/ipv4/conf/far/accept_local', '1')
+
   const links = startLinkMonitor()
   const findLink = (name: string) => links.list().find((link) => link.name === name && link.linkLocal !== null)
   await waitUntil(() => findLink('near') !== undefined && findLink('far') !== undefined, 'link-local addresses')
   const [near, far] = [findLink('near'), findLink('far')]
   assert.ok(near && far)
+
   const fastPath = startNeighborFastPath({ pauseMs: 0 })
   for (const protocol of ['arp', 'ndp'] as const) fastPath.attach(protocol, far)
   const claimed = ['10.9.9.9', '2001:db8::9']
   fastPath.update(claimed.map((address) => ({ ip: address, links: 'all' })))
+
   const probe = new AddressProbe({
     links: [near],
     selectSource,
@@ -58,6 +61,7 @@ test('ARP and NDP probes get replies from the native responder for Service addre
     await sleep(200)
     return [...probe.readReplies()]
   }
+
   const expected = ['10.0.0.2', ...claimed].map((address) => ({ ip: address, mac: readInterfaceMac('far') }))
   assert.deepEqual((await probeAll(null)).toSorted(compareByAddress), expected)
   assert.deepEqual(
@@ -65,8 +69,10 @@ test('ARP and NDP probes get replies from the native responder for Service addre
     expected,
     'unicast probes get the same replies',
   )
+
   runIp('link', 'set', 'near', 'down')
   assert.deepEqual(await probeAll(null), [], 'probes on a link that is down are dropped without an error')
+
   probe.close()
   fastPath.close()
   links.close()

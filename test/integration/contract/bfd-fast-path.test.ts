@@ -117,16 +117,19 @@ test('the simulated native BFD thread reports a process pause and extends every 
     onDetectionTimeout: () => events.push('silence'),
     onPaused: (ms) => events.push(ms),
   })
+
   const socket = near.openSocket({ address: '192.0.2.1', port: 7947 }, { ttl: 255 })
   const to = { address: '192.0.2.2', port: 7947 }
   const session = near.openSession(socket, { to, remotePort: null, discriminator: 1, minTtl: 0 })
   const empty = new Uint8Array(0)
   const state = { packet: empty, intervalUs: 0, detectMult: 3, detectUs: 400_000, expected: empty }
   near.setSession(session, state, false)
+
   await wallClock.advance(100)
   clock.stop()
   await wallClock.advance(2100)
   clock.continue()
+
   await wallClock.advance(390)
   assert.deepEqual(events, [1800])
   await wallClock.advance(20)
@@ -148,6 +151,7 @@ test('the simulated native BFD thread has no false timeouts under CPU throttling
     onDetectionTimeout: () => timeouts.push(wallClock.monotonicMs()),
     onPaused: () => undefined,
   })
+
   const bytes = new Uint8Array(24)
   const empty = new Uint8Array(0)
   const idle = { packet: empty, intervalUs: 0, detectMult: 3, detectUs: 0, expected: empty }
@@ -159,6 +163,7 @@ test('the simulated native BFD thread has no false timeouts under CPU throttling
   assert.ok(session !== undefined && farSession !== undefined)
   near.setSession(session, { ...idle, packet: bytes, intervalUs: 20_000, expected: bytes, detectUs: 300_000 }, false)
   far.setSession(farSession, { ...idle, packet: bytes, intervalUs: 50_000 }, true)
+
   /** Simulates 100 ms of a process that is throttled to 5 % of the CPU. */
   const runThrottledPeriod = async (): Promise<void> => {
     clock.stop()
@@ -168,8 +173,10 @@ test('the simulated native BFD thread has no false timeouts under CPU throttling
     network.resume('192.0.2.1')
     await wallClock.advance(5)
   }
+
   for (let i = 0; i < 50; i++) await runThrottledPeriod()
   assert.deepEqual(timeouts, [])
+
   far.close()
   const stoppedMs = wallClock.monotonicMs()
   for (let i = 0; i < 10; i++) await runThrottledPeriod()

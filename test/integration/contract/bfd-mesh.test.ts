@@ -86,6 +86,7 @@ function defineTest(title: string, body: (fixture: MeshFixture) => Promise<void>
       onPaused: () => undefined,
     })
     const other = new PeerProcess(peerAddress, localAddress, otherKey)
+
     try {
       mesh.set([{ name: 'other', address: peerAddress, port: 7947, instanceId: peerAddress }])
       await body({ mesh, reports, other, localAddress, peerAddress })
@@ -143,9 +144,11 @@ defineTest(
 test('BFD mesh stays Up when both speakers are suspended and resumed together', async () => {
   const [localAddress, peerAddress] = [allocateAddress(), allocateAddress()]
   const both = [new PeerProcess(localAddress, peerAddress), new PeerProcess(peerAddress, localAddress)]
+
   try {
     await waitUntil(() => both.every(({ lines }) => lines.includes('up')), 'both sessions are Up', TIMEOUT_MS)
     await sleep(300)
+
     for (const peer of both) peer.kill('SIGSTOP')
     await sleep(1500)
     for (const peer of both) peer.kill('SIGCONT')
@@ -154,6 +157,7 @@ test('BFD mesh stays Up when both speakers are suspended and resumed together', 
       'both speakers detect the pause',
       TIMEOUT_MS,
     )
+
     await sleep(1000)
     for (const { reports } of both) {
       assert.deepEqual(

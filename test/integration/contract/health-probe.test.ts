@@ -272,12 +272,14 @@ test('health checks with the real HTTP probe track a server that starts, stops a
   })
   context.after(() => healthChecks.close())
   const waitForChange = () => new Promise<void>((resolve) => void waiting.push(resolve))
+
   healthChecks.set([{ port, path: '/', tenants: ['a'] }])
   await waitForChange()
   first.close()
   await waitForChange()
   await serve(context, sendAndClose(OK_RESPONSE), ['127.0.0.1', port])
   await waitForChange()
+
   const passing = 'passing: 2 consecutive successful probes'
   assert.deepEqual(changes, [passing, 'failing: connection refused', passing])
 })

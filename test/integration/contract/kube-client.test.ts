@@ -85,6 +85,7 @@ test('Kubernetes client sends the path, query, body, bearer token and User-Agent
     })
   }
   const api = await startClient(context, handler, { text: 'secret' })
+
   const result = await api.request({
     method: 'PATCH',
     path: '/apis/x/y%20z',
@@ -92,6 +93,7 @@ test('Kubernetes client sends the path, query, body, bearer token and User-Agent
     body: { ä: 1 },
     contentType: MERGE_PATCH_CONTENT_TYPE,
   })
+
   assert.deepEqual(result, { answer: 42 })
   assert.deepEqual(seen, [
     'PATCH',

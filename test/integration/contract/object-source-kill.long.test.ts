@@ -117,11 +117,13 @@ test(`the manifest directory store loses and duplicates no write when the contro
   DirectoryFixture.run(async (fixture) => {
     const written = new Map<string, number>()
     let counted = 0
+
     for (let run = 1; run <= KILL_COUNT; run++) {
       // Each run uses higher sequence numbers and starts at another Service, because some runs last only a few writes.
       const { child, getOutput } = await fixture.spawn(String(run * 1_000_001), String(SERVICE_COUNT))
       await sleep(Math.random() * 30)
       await fixture.kill(child)
+
       const confirmed = [...getOutput().matchAll(/^(svc-\d+) (\d+)$/gm)]
       const sequenceNumbers = await readSequenceNumbers(fixture)
       for (const [, name = '', sequence] of confirmed) written.set(name, Number(sequence))
@@ -131,12 +133,14 @@ test(`the manifest directory store loses and duplicates no write when the contro
           `write ${sequence} of ${name} was lost; the file has ${sequenceNumbers.get(name)}`,
         )
       }
+
       // Each confirmed status write is followed by an event. The last event may be missing.
       const events = (await sumEventCounts(fixture)) - counted
       assert(events <= confirmed.length + 1, `${confirmed.length} events became ${events}`)
       assert(events >= confirmed.length - 1, `${confirmed.length} events became ${events}`)
       counted += events
     }
+
     const recorder = await fixture.start()
     const sequenceNumbers = await readSequenceNumbers(fixture)
     assert(sequenceNumbers.size >= SERVICE_COUNT / 2, `only ${sequenceNumbers.size} Services were ever written`)

@@ -92,6 +92,7 @@ test('router discovery finds FRR, and FRR learns this node from a lifetime-0 rou
   const frrAddress = link.addr_info[0].local
   assert.deepEqual(near.neighborChanges, [frrAddress])
   await waitUntil(() => readFrrNeighborAddress() === near.linkLocal(), 'FRR to learn the local address', TIMEOUT_MS)
+
   const listener = await createBgpSocketFactory().listen({
     local: { address: '::', port: BGP_PORT },
     peers: new Map([[`${frrAddress}%near`, { minTtl: 1 }]]),
@@ -105,8 +106,10 @@ test('router discovery finds FRR, and FRR learns this node from a lifetime-0 rou
     [inbound.remote.address, inbound.local],
     [`${frrAddress}%near`, { address: `${near.linkLocal()}%near`, port: BGP_PORT }],
   )
+
   const recorder = new StreamRecorder(inbound)
   await waitUntil(() => hasOpen(recorder), 'an OPEN', TIMEOUT_MS)
+
   listener.close()
   inbound.destroy()
 })

@@ -50,9 +50,11 @@ test('router discovery in two namespaces finds the peer, loses it on link down, 
   other.moveInterface('far')
   other.run('sysctl', '-qw', 'net.ipv6.conf.far.accept_dad=0')
   other.run('ip', 'link', 'set', 'far', 'up')
+
   const near = createRouterDiscoveryFixture()
   cleanups.push(() => near.close())
   await waitForLinkLocal(near)
+
   near.routers.watch(['near'])
   const child = other.start(process.execPath, PEER_SCRIPT, 'far')
   const peerOutput = collectStdoutLines(child)
@@ -64,12 +66,14 @@ test('router discovery in two namespaces finds the peer, loses it on link down, 
   const [link] = JSON.parse(other.run('ip', '-json', '-6', 'address', 'show', 'dev', 'far', 'scope', 'link'))
   assert.deepEqual(peerOutput, ['ready', near.linkLocal()])
   assert.deepEqual(near.neighborChanges, [link.addr_info[0].local])
+
   runIp('link', 'set', 'near', 'down')
   await waitUntil(
     () => near.neighborChanges.at(-1) === '' && peerOutput.at(-1) === 'nobody',
     'both sides to lose their neighbor',
     TIMEOUT_MS,
   )
+
   runIp('link', 'set', 'near', 'up')
   await waitUntil(
     () => near.neighborChanges.length === 3 && peerOutput.length === 4,
@@ -77,6 +81,7 @@ test('router discovery in two namespaces finds the peer, loses it on link down, 
     TIMEOUT_MS,
   )
   assert.deepEqual([near.neighborChanges[2], peerOutput[3]], [near.neighborChanges[0], near.linkLocal()])
+
   near.routers.watch([])
   assert.deepEqual(near.routers.listRouters('near'), [])
   assert.deepEqual(near.errors, [])
@@ -148,6 +153,7 @@ test('router discovery advertises with hop limit 255, lifetime 0 and the local M
       TIMEOUT_MS,
     )
   }
+
   await collect(2, '86')
   await collect(2, '85')
   const advertisement = sent.find((entry) => isMessage(entry, '86')) ?? ''
@@ -157,6 +163,7 @@ test('router discovery advertises with hop limit 255, lifetime 0 and the local M
   const solicitation = sent.find((entry) => isMessage(entry, '85')) ?? ''
   assert.match(solicitation, new RegExp(`^333300000002${hex}86dd60.{8}103aff`))
   assert.match(linkLocal(), /^fe80::/)
+
   await collect(3, '86')
   tap.send(buildIcmpv6Frame({ from: PEER, message: '8500 0000 00000000' }))
   const startedMs = performance.now()
@@ -195,9 +202,11 @@ test('router discovery listens only on watched interfaces, including one that ap
   const beyond = new EthernetTap('beyond')
   await beyond.ready
   cleanups.push(() => beyond.close())
+
   const near = createRouterDiscoveryFixture()
   cleanups.push(() => near.close())
   near.routers.watch(['near'])
+
   createVethPair()
   cleanups.push(() => runIp('link', 'del', 'near'))
   runIp('link', 'set', 'far', 'up')
@@ -205,11 +214,13 @@ test('router discovery listens only on watched interfaces, including one that ap
   await tap.ready
   cleanups.push(() => tap.close())
   await waitUntil(() => listAllRoutersInterfaces().includes('near'), 'the socket', TIMEOUT_MS)
+
   beyond.send(buildIcmpv6Frame({ from: PEER.replace(/1$/, '5'), message: ADVERTISEMENT_HEX }))
   await beyond.drainWhenIdle()
   tap.send(buildIcmpv6Frame({ from: PEER, message: ADVERTISEMENT_HEX }))
   await waitUntil(() => near.neighborChanges.length > 0, 'the router', TIMEOUT_MS)
   assert.deepEqual([near.neighborChanges, near.routers.listRouters('other')], [['fe80::1'], []])
+
   near.routers.watch(['other'])
   beyond.send(buildIcmpv6Frame({ from: PEER.replace(/1$/, '5'), message: ADVERTISEMENT_HEX }))
   await waitUntil(

@@ -351,6 +351,7 @@ test('200 failed connects and 60 failed listens leak no file descriptors', async
     { to: { address: 'fe80::1', port: 9 } },
     { to: CLOSED_IPV4, from: 'fd00::1' },
   ]
+
   for (let round = 0; round < 25; round++) {
     const dialled = await Promise.allSettled(failing.map((dial) => dialTcp({ timeoutMs: TIMEOUT_MS, ...dial })))
     assert.ok(dialled.every(({ status }) => status === 'rejected'))
@@ -361,6 +362,7 @@ test('200 failed connects and 60 failed listens leak no file descriptors', async
     await assert.rejects(startListener('127.0.0.1', 0, { device: 'absent' }))
   }
   await waitForDescriptorCount(before)
+
   for (let round = 0; round < 20; round++) await assertReset(server, { address: '127.0.0.1', from: '127.0.0.7' })
   await waitForDescriptorCount(before)
   closeTcpServer(server)

@@ -170,11 +170,13 @@ await suite('BFDProfile options take effect on BFD sessions with real routers', 
       () => 'uptime',
       SLOW_POLLING,
     )
+
     const before = await queryFrrBfd('frr', 'peers')
     assert.equal(before['remote-transmit-interval'], 400)
     // FRR recreates its BFD session when BGP comes up, which may flap BGP. Take the baseline after that.
     const counts = { frr: await readFlapCounts('frr'), bird: await readFlapCounts('bird') }
     const beforeMs = await readBirdUpSinceMs()
+
     fixture.write('profiles', buildProfiles({ frr: buildBfdTimers(150, 5), bird: buildBfdTimers(250, 4) }))
     const after = await pollUntil(
       async () => {
@@ -184,11 +186,13 @@ await suite('BFDProfile options take effect on BFD sessions with real routers', 
       async () => JSON.stringify(await queryFrrBfd('frr', 'peers')),
       SLOW_POLLING,
     )
+
     assert.ok(after.uptime >= before.uptime)
     await waitForBirdStatus(/ Up .* 0\.250 +1\.000$/)
     assert.ok(Math.abs((await readBirdUpSinceMs()) - beforeMs) < 100, "BIRD's session has stayed up")
     await waitForPeer('frr', (entry) => isBgpAndBfdUp(entry) && entry.bfd?.intervalMs === 150)
     await waitForPeer('bird', (entry) => isBgpAndBfdUp(entry) && entry.bfd?.intervalMs === 250)
+
     const diagnostics = JSON.stringify([createLogReader('frr')(), createLogReader('bird')()], null, 1)
     assert.deepEqual({ frr: await readFlapCounts('frr'), bird: await readFlapCounts('bird') }, counts, diagnostics)
     assert.equal((await queryFrrBfd('frr', 'peers counters'))['session-down'], 0)
@@ -199,6 +203,7 @@ await suite('BFDProfile options take effect on BFD sessions with real routers', 
       const { bfd } = await waitForPeer(name, (entry) => isBgpAndBfdUp(entry) && (entry.bfd?.counters.echoIn ?? 0) > 10)
       assert.deepEqual(bfd?.echo, { intervalMs: ECHO_MS, detectMs: 3 * ECHO_MS })
       assert.ok(bfd.detectMs >= 3000, `the control packet detection time is ${bfd.detectMs} ms`)
+
       await pollUntil(
         async () => ((await queryFrrBfd(name, 'peers counters'))['echo-packet-input'] > 10 ? true : undefined),
         async () =>
@@ -208,6 +213,7 @@ await suite('BFDProfile options take effect on BFD sessions with real routers', 
       if (name === 'echo6') await waitForPeer(name, (entry) => (entry.bfd?.counters.looped ?? 0) > 10)
       const rate = await measureControlRate(name)
       assert.ok(rate < 2.5, `FRR sends ${rate} control packets a second`)
+
       const sinceMs = Date.now()
       await addDropRules(getRouter(name), 'forward udp dport 3785', 'input udp dport 3785')
       // FRR loses its own echo packets too and may end BGP first, so the reason is read from the BFD log entry.
@@ -217,6 +223,7 @@ await suite('BFDProfile options take effect on BFD sessions with real routers', 
         down.msg,
         /no echo packet returned for 300 ms \(Echo Function Failed\)|peer signaled Down \(Echo Function/,
       )
+
       await removeDropRules(getRouter(name))
       await waitForPeer(name, (entry) => isBgpAndBfdUp(entry) && (entry.bfd?.echo ?? null) !== null)
     })
@@ -272,6 +279,7 @@ await suite('BFDProfile options take effect on BFD sessions with real routers', 
 
   test('a BFD packet with the Authentication bit is dropped and counted without affecting the session', async () => {
     await waitForPeer('shared', isBgpAndBfdUp)
+
     const packet = encodeControlPacket({
       state: 'AdminDown',
       diag: 'none',
@@ -290,12 +298,14 @@ await suite('BFDProfile options take effect on BFD sessions with real routers', 
     const bytes = Buffer.from([...packet, 1, 4, 1, 0x78])
     bytes[1] = 0x04
     bytes[3] = bytes.length
+
     await sendFrom('shared', bytes)
     await pollUntil(
       async () => ((await fetchSpeakerPeers('node')).bfdDropped['authentication'] === 1 ? true : undefined),
       async () => JSON.stringify((await fetchSpeakerPeers('node')).bfdDropped),
       SLOW_POLLING,
     )
+
     const { flaps, bfd } = await fetchSpeakerPeer('node', 'shared')
     assert.deepEqual([flaps, bfd?.state, bfd?.downEvents], [0, 'Up', 0])
   })

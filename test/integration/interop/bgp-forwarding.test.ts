@@ -133,6 +133,7 @@ function defineSessionTests(): void {
   })
   test('an unnumbered session gives FRR IPv4 routes and survives rogue router advertisements', async () => {
     await waitForServiceRoute(bare, await readLinkLocal('node-1', 'bare'))
+
     const rogue = new EthernetTap('node', ['ip', 'netns', 'exec', 'bare'])
     await rogue.ready
     const known = await readLinkLocal('bare', 'node')
@@ -145,11 +146,13 @@ function defineSessionTests(): void {
     }
     await rogue.drainWhenIdle()
     await rogue.close()
+
     await pollUntil(
       async () => ((await listPeerAddresses()).includes(`${ROGUE_ADDRESS}%bare`) ? true : undefined),
       async () => `peers: ${(await listPeerAddresses()).join(', ')}`,
       SLOW_POLLING,
     )
+
     assert(first)
     const ended = readPeerLogEntries(fixture, first, 'bare').filter(({ event }) => event === 'sessionDown')
     assert.deepEqual(ended, [])

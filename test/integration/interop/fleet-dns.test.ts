@@ -137,6 +137,7 @@ test("10,000 DNS queries through a shuffling resolver match the clusters' weight
       (await runDig({ at: fixture.serverAddress, name: NAME })).join().includes('192.0.2.10') ? undefined : true,
     () => 'only cluster a is returned',
   )
+
   const resolver = new Resolver({ timeout: 2000, tries: 3 })
   resolver.setServers([RESOLVER_ADDRESS])
   const counts = new Map<string, number>()
@@ -147,6 +148,7 @@ test("10,000 DNS queries through a shuffling resolver match the clusters' weight
     const cluster = CLUSTERS.get(address) ?? address
     counts.set(cluster, (counts.get(cluster) ?? 0) + 1)
   }
+
   for (const [cluster, weight] of Object.entries(WEIGHTS)) {
     const share = (100 * (counts.get(cluster) ?? 0)) / QUERY_COUNT
     assert.ok(Math.abs(share - weight) <= 2, `${cluster} has ${share} %, and its weight is ${weight}`)
@@ -219,6 +221,7 @@ test("the fleet DNS server's UDP responses are at most four times the query size
     buildSoaRecord(zone, setup),
     ...buildZoneContent(zone, setup, { names: new Map(), isComplete: true }).sets,
   ])
+
   const types = ['ANY', 'NS', 'SOA', 'TXT', 'TYPE65402', 'A', 'DNSKEY'].map((type) => [zone, type])
   for (const query of [...types, [NAME, 'ANY'], [`no.${zone}`, 'A'], [`ns-cluster-1.${zone}`, 'ANY']]) {
     for (const size of ['+noedns', '+bufsize=4096']) {
@@ -232,6 +235,7 @@ test("the fleet DNS server's UDP responses are at most four times the query size
       )
     }
   }
+
   const byTcp = await run(['dig', `@${fixture.serverAddress}`, zone, 'NS', '+tcp', '+short'])
   assert.equal(byTcp.trim().split('\n').length, nameServers.length)
 })

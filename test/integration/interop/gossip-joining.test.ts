@@ -109,12 +109,14 @@ await suite("metallb-ts members and serf agents join each other's memberlist", {
       cluster.startMember({ meta: BINARY }),
       cluster.startSerf(),
     ])
+
     assert.equal(await second.join(serf.host), 1)
     assert.equal(await first.join(serf.host), 1)
     assert.deepEqual(
       Buffer.from((await first.waitForState(second.name, 'alive', GOSSIP_TIMEOUT_MS)).meta),
       Buffer.from(BINARY),
     )
+
     await second.setMeta(BINARY.toReversed())
     await pollUntil(
       async () => ((await first.getMember(second.name))?.meta[0] === 255 ? true : undefined),
@@ -122,6 +124,7 @@ await suite("metallb-ts members and serf agents join each other's memberlist", {
       GOSSIP_TIMEOUT_MS,
     )
     assert.deepEqual(Buffer.from((await first.getMember(second.name))?.meta ?? []), Buffer.from(BINARY.toReversed()))
+
     // The metadata starts like serf's tag encoding but is not valid. serf only logs an error.
     assert.equal((await serf.getMember(second.name))?.status, 'alive')
     assert.deepEqual(
@@ -167,11 +170,13 @@ await suite("metallb-ts members and serf agents join each other's memberlist", {
       versions: SERF_VERSIONS,
       incarnation: 1,
     }))
+
     // These members do not exist and would soon be declared dead. So the member that knows them starts last and has a
     // long suspicion timeout.
     const config = { ...LOCAL_GOSSIP_CONFIG, tcpTimeoutMs: LAN_GOSSIP_CONFIG.tcpTimeoutMs, suspicionMult: 30 }
     const [second, serf] = await Promise.all([cluster.startMember({ config }), cluster.startSerf({ profile: 'lan' })])
     const local = await cluster.startMember({ known, config }, host)
+
     assert.equal(await local.join(serf.host), 1)
     // serf sends its own state before it merges the received one, so the join returns while it is still merging.
     await pollUntil(
@@ -179,10 +184,12 @@ await suite("metallb-ts members and serf agents join each other's memberlist", {
       () => 'serf did not list all 202 members',
       GOSSIP_TIMEOUT_MS,
     )
+
     assert.equal(await second.join(serf.host), 1)
     assert.equal((await second.members()).length, 203)
     const fakeMember = await second.getMember('pretended-199')
     assert.deepEqual(Buffer.from(fakeMember?.meta ?? []), Buffer.from(BINARY.subarray(0, 200)))
+
     // serf logs failed pings and push/pull syncs for the fake members, which is expected.
     const errors = serf.findLogLines('[ERR]').filter((line) => !/fallback (?:TCP )?ping|with pretended-/.test(line))
     assert.deepEqual(errors, [])

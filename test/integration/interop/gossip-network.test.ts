@@ -117,10 +117,12 @@ await suite('a memberlist shared with serf agents under packet loss and partitio
     ])
     const serfs = await Promise.all([cluster.startSerf({ key: GOSSIP_KEY }), cluster.startSerf({ key: GOSSIP_KEY })])
     const all = [...local, ...serfs]
+
     // Join every pair directly: this profile sends each broadcast only twice and may miss one of four members.
     for (const [index, member] of all.entries()) {
       for (const other of all.slice(0, index)) assert.equal(Number(await member.join(other.host)), 1)
     }
+
     const areAllAlive = async (): Promise<true | undefined> => {
       const states = [
         ...(await Promise.all(local.map((member) => member.members()))).flat().map(({ state }) => state),
@@ -129,9 +131,11 @@ await suite('a memberlist shared with serf agents under packet loss and partitio
       return states.length === all.length ** 2 && states.every((state) => state === 'alive') ? true : undefined
     }
     await pollUntil(areAllAlive, () => 'all should find each other', RECOVERY_TIMEOUT_MS)
+
     for (const { host } of all) await addInputRule(host, 'udp dport 7946 numgen random mod 100 < 30 counter drop')
     assert.deepEqual(await findPersistentDeaths(local, serfs, LOSS_MS), [])
     for (const { host } of all) assert.ok((await readPacketCount(host)) > 0, 'no packet was dropped')
+
     await heal(...all.map(({ host }) => host))
     await pollUntil(areAllAlive, () => 'all should be alive in the end', RECOVERY_TIMEOUT_MS)
   })

@@ -75,12 +75,15 @@ test("both routers prefer the home zone's nodes, fail over to the other zone, an
   const started = await Promise.all([...NAMES.map(startRouter), ...all.map((node) => fixture.startSpeaker(node))])
   const speakers = started.slice(NAMES.length)
   await waitForNextHops('router-a', NODES_A)
+
   const [first, second] = speakers
   assert.ok(first && second)
   first.signal('SIGKILL')
   await waitForNextHops('router-a', ['node-2'])
+
   second.signal('SIGKILL')
   await waitForNextHops('router-b', NODES_B)
+
   await fixture.startSpeaker('node-1')
   await waitForNextHops('router-a', ['node-1'])
 })

@@ -67,6 +67,7 @@ test('a UDP flood with forged peer addresses moves no address and does not delay
   const prober = await startArpProber(fixture, fixture.findAddressesByRanking(['node-1', 'node-2'], 2))
   const owner = fixture.getMac('node-1')
   await prober.waitForSoleOwner(owner)
+
   const [to = '', ...others] = ['node-2', 'node-1', 'node-3'].map((node) => fixture.host(node).config.address)
   const forged = others.flatMap((from) =>
     Array.from({ length: FORGED_PER_PEER }, () => ({ from, to, payload: randomBytes(100) })),
@@ -75,10 +76,12 @@ test('a UDP flood with forged peer addresses moves no address and does not delay
   const [before, floodedMs] = [countReceivedDatagrams(pid), monotonicMs()]
   startReplay(await openTap('eth0', 'visitor'), fixture, forged, PORT)
   await sleep(ATTACK_MS)
+
   const received = countReceivedDatagrams(pid) - before
   context.diagnostic(`${received} datagrams in ${ATTACK_MS} ms`)
   assert.ok(received > MIN_FLOOD_DATAGRAMS)
   await assertSoleOwner(prober, floodedMs, 0)
+
   const crashedMs = monotonicMs()
   fixture.speaker('node-1').signal('SIGKILL')
   const elapsedMs = (await prober.waitForTakeover(owner, crashedMs)) - crashedMs

@@ -201,6 +201,7 @@ test('ICMP errors reach the Pod of a forwarded connection, so path MTU discovery
 test('a connection is counted as forwarded only once its packets are delivered to the Pod', async () => {
   const [blocked, sockets] = [await openConnectionsViaNode(1, 1), await openConnectionsViaNode(1, 5)]
   const before = (await first.readCounters()).found
+
   await applyNftScript(
     'node-1',
     'table inet wall { chain through { type filter hook forward priority 0; counter drop; }; }',
@@ -211,9 +212,11 @@ test('a connection is counted as forwarded only once its packets are delivered t
     return !(await listNftObjects('node-1', 'table', 'inet', 'wall')).includes('packets 0')
   })
   const whileDropped = (await first.readCounters()).found
+
   // On a slow machine, the rules have already given up on these connections.
   for (const socket of blocked) if (!socket.destroyed) socket.resetAndDestroy()
   await applyNftScript('node-1', 'delete table inet wall')
+
   assert.deepEqual(
     [whileDropped, await countBrokenConnections(sockets), (await first.readCounters()).found],
     [before, 0, before + sockets.length],
@@ -241,6 +244,7 @@ test('a node with a stale conntrack entry for a reused port or a repeated SYN st
   const reused = connectFromPorts([2001])
   assert.equal(await countBrokenConnections(reused), 0)
   for (const socket of reused) socket.resetAndDestroy()
+
   await addPodDropRules('meta nfproto ipv4 tcp sport 2002 counter drop; meta nfproto ipv6 tcp sport 2002 counter drop;')
   const unanswered = connectFromPorts([2002])
   await waitForCondition(
@@ -250,9 +254,11 @@ test('a node with a stale conntrack entry for a reused port or a repeated SYN st
   destroySockets(unanswered)
   await applyNftScript('pod-3', 'flush ruleset')
   await sleep(20) // Initial sequence numbers follow the clock, which must advance past the old window.
+
   await routeServicesToNode(1)
   const sockets = connectFromPorts([2001, 2002])
   assert.equal(await countBrokenConnections(sockets), 0)
+
   for (const node of [3, 2]) {
     await routeServicesToNode(node)
     assert.equal(await countBrokenConnections(sockets), 0, `at node-${node}`)

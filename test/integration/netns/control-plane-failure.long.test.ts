@@ -197,6 +197,7 @@ suite('a running control-plane speaker', { concurrency: 4 }, () => {
   test('survives garbage and idle connections on all its ports', async (t) => {
     const subnet = new Subnet(t)
     const { node, client } = await startSingleNode(subnet)
+
     const { metrics, memberlist } = CONTROL_PLANE_PORTS
     const texts = [
       '',
@@ -208,6 +209,7 @@ suite('a running control-plane speaker', { concurrency: 4 }, () => {
       'GET /status HTTP/1.1\r\nHost: x\r\n\r\n'.repeat(100),
       '\u00FF'.repeat(20_000),
     ]
+
     const attacks = [metrics, memberlist].flatMap((port) => texts.map((text) => ({ port, text })))
     const sent = Array.from({ length: 20 }, () => attacks)
       .flat()
@@ -217,6 +219,7 @@ suite('a running control-plane speaker', { concurrency: 4 }, () => {
         return new Promise((resolve) => socket.write(text, resolve))
       })
     await Promise.all(sent)
+
     await client.waitForAnswer(node)
     await node.waitForPhase('Active')
     assert.match(await client.run(`curl -sS --max-time 20 http://${node.address}:${metrics}/status`), /"Active"/)

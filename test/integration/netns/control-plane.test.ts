@@ -16,6 +16,8 @@ suite('the control-plane speaker', { concurrency: true }, () => {
       const [node, holder, client] = await Promise.all([subnet.addNode(1), subnet.addClient(1), subnet.addClient()])
       await holder.run(`ip address add ${subnet.formatAssignment(subnet.vip)}`)
       for (const host of [client, node]) await host.run(`ping -c 1 -w 20 ${subnet.vip}`)
+
+      // The client captures every ARP or NDP packet with which the node claims the VIP.
       const claims = `arp[14:4] = 0x${Buffer.from(subnet.formatAddress(10, 'IPv4').split('.').map(Number)).toString('hex')}`
       const filter = `ether src ${node.mac} and (${claims} or (icmp6 and ip6[40] = 136 and ip6[62:2] = 0x10))`
       const capture = client.start('tcpdump', [
@@ -29,6 +31,7 @@ suite('the control-plane speaker', { concurrency: true }, () => {
         filter,
       ])
       await capture.waitForLog('listening on', 20_000)
+
       node.startPod()
       assert.match(await node.waitForPhase('Blocked', 'addressInUse'), new RegExp(`${holder.mac}.*--migrate`))
       await node.getProcess('speaker').waitForLog(holder.mac, 20_000)
@@ -36,10 +39,12 @@ suite('the control-plane speaker', { concurrency: true }, () => {
       assert.doesNotMatch(await node.run('nft list ruleset'), new RegExp(subnet.vip))
       assert.doesNotMatch(await client.request(7952, node.address), new RegExp(node.name), 'the proxy relays')
       node.assertCleanLog()
+
       assert.deepEqual(await node.stopPod(), [0, 0])
       for (const host of [client, node]) {
         assert.match(await host.run(`ip neighbor show ${subnet.vip}`), new RegExp(holder.mac))
       }
+
       await client.stop('SIGTERM')
       assert.match(capture.log, /^0 packets captured/m)
     })

@@ -47,13 +47,16 @@ test('the core without the features allocates an address, and announces it by AR
     service,
     slice,
   ])
+
   const router = fixture.createRouter('bird', 'router')
   const localAddress = fixture.ipv4('router')
   const neighbor = { address: fixture.ipv4('node'), localAddress, remoteAs: 64_500, families: ['ipv4'] } as const
   await router.start({ asn: 64_501, routerId: localAddress, neighbors: [neighbor] })
+
   const flags = ['--manifests', fixture.getManifestDirectory(), '--run-dir', join(core, 'run')]
   fixture.start('node', 'controller', [join(core, 'bin/metallb'), 'controller', ...flags])
   const speaker = fixture.start('node', 'speaker', [join(core, 'bin/metallb'), 'speaker', '--node-name=node', ...flags])
+
   const hasRoute = async () => (await router.listRoutes()).find(({ prefix }) => prefix === `${ADDRESS}/32`)
   await pollUntil(hasRoute, () => `no route: ${fixture.readLog(speaker)}`, SLOW_POLLING)
   const replies = await fixture.host('router').run(['arping', '-c', '1', '-w', '10', '-I', 'eth0', ADDRESS])

@@ -23,6 +23,7 @@ test("other nodes announce existing and new Services while a speaker's main thre
     rankL2Candidates({ candidates: fixture.nodes, ads: [], ip })[0] === 'node-1'
   const added = generateServiceAddresses(100).slice(fixture.addresses.length).filter(isOwnedByFirstNode).slice(0, 3)
   const probers = [prober, await startArpProber(fixture, added, 'visitor')]
+
   await withMainThreadSuspended(fixture.speaker('node-1').pid, async () => {
     const hungMs = monotonicMs()
     fixture.addServices(added)
@@ -33,6 +34,7 @@ test("other nodes announce existing and new Services while a speaker's main thre
     await sleep(2000)
     for (const client of probers) await assertSoleOwner(client, hungMs, WATCHDOG_MS + MAX_FAILOVER_MS)
   })
+
   const resumedMs = monotonicMs()
   await sleep(MAX_DUAL_OWNER_MS + 1000)
   for (const client of probers) {

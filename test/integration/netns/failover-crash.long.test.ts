@@ -63,6 +63,7 @@ test('with --l2-failback=manual, a speaker that was replaced while it was suspen
   const prober = await startArpProber(fixture, fixture.addresses.slice(0, 3))
   const owner = fixture.getMac('node-1')
   await prober.waitForSoleOwner(owner)
+
   await suspendProcess(fixture.speaker('node-1').pid)
   // As in a larger cluster, other packets queue up between the suspect and the dead message, so they are read apart.
   const port = `/dev/udp/${fixture.host('node-1').config.address}/7946`
@@ -71,10 +72,12 @@ test('with --l2-failback=manual, a speaker that was replaced while it was suspen
     prober.waitForTakeover(owner, monotonicMs()),
     fixture.host('node-2').run(['bash', '-c', sendPackets]),
   ])
+
   const fromMs = monotonicMs()
   fixture.speaker('node-1').signal('SIGCONT')
   await sleep(3000)
   await prober.flush()
+
   for (const ip of prober.ips) assert.ok(!prober.record.listClaims(ip, fromMs).some(({ mac }) => mac === owner), ip)
 })
 

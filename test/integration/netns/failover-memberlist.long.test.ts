@@ -84,11 +84,13 @@ test('a speaker with a different gossip key forms a memberlist of its own', asyn
     fixture.start('node-2', { secret: speakerSide }),
     fixture.start('node-3', { secret: another }),
   ])
+
   const prober = await startArpProber(fixture, fixture.findAddressesByRanking(['node-3', 'node-2', 'node-1'], 3))
   await sleep(2500)
   const fromMs = monotonicMs()
   await sleep(500)
   await prober.flush()
+
   for (const ip of prober.ips) {
     const owners = prober.record.listClaimants(ip, { fromMs, toMs: monotonicMs() })
     assert.deepEqual(

@@ -63,6 +63,7 @@ suite("the effect of two Services' health checks on which node announces their a
     assert(owner)
     const prober = await fixture.startArpProber(example)
     await prober.waitForSoleOwner(owner.config.mac)
+
     const fromMs = monotonicMs()
     await fixture.getSpeaker(owner).waitForLog(NEVER_PASSED_EVENT, FAIL_BOUNDS.latestMs)
     for (const node of others) {
@@ -70,12 +71,15 @@ suite("the effect of two Services' health checks on which node announces their a
         .getSpeaker(node)
         .waitForLog('health check on port 8080 is failing on this node', FAIL_BOUNDS.latestMs)
     }
+
     await Promise.all(fixture.cluster.nodes.map((node) => fixture.startResponder(node, PORT)))
     for (const node of fixture.cluster.nodes) {
       await fixture.getSpeaker(node).waitForLog('health check on port 8080 is passing', PASS_BOUNDS.latestMs)
     }
+
     await prober.waitForSoleOwner(owner.config.mac)
     await assertNoReplyGap(prober, fromMs)
+
     assert.deepEqual(
       others.flatMap((node) => fixture.findLogEvents(node, NEVER_PASSED_EVENT)),
       [],

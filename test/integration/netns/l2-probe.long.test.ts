@@ -45,21 +45,25 @@ test('ARP/NDP probes report a MetalLB speaker that disagrees on ownership, and o
     generateServiceAddresses(10)
       .map((_, at) => `2001:db8:1::1${at}`)
       .find((ip) => findOwner(ip) === 'node-1') ?? ''
+
   const fixture = await createL2ProbeFixture({
     addresses: [agreed, unresponsive, duplicated, ipv6],
     launcher: SERF_COMPATIBLE_LAUNCHER,
   })
+
   // serf stands in for the memberlist of MetalLB's speaker, and the kernel stands in for its responder.
   await new SerfMemberProcess(fixture, 'node-3').program.waitForLog('Serf agent running')
   await addHostAddresses(fixture, 'node-3', [agreed, duplicated])
   await addHostAddresses(fixture, 'visitor', [ipv6])
   await Promise.all(nodes.map((node) => fixture.start(node)))
+
   const proberNode = rankL2Candidates({ candidates: nodes, ads: [], ip: unresponsive })[0] ?? ''
   await fixture.speaker(proberNode).waitForLog(`${unresponsive}: Node node-3 should answer`, LOG_TIMEOUT_MS)
   await fixture
     .speaker('node-2')
     .waitForLog(`${duplicated}: Both node-1 and node-3 answer for the address. MetalLB's speaker`, LOG_TIMEOUT_MS)
   await fixture.speaker('node-2').waitForLog(`${fixture.getMac('visitor')}) answered for ${ipv6}`, LOG_TIMEOUT_MS)
+
   const others = nodes
     .flatMap((node) => listProbeWarnings(fixture, node))
     .filter((line) => line.includes(` ${agreed}:`) || line.includes(ipv6))

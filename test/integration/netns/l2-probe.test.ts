@@ -19,6 +19,7 @@ test('ARP/NDP probes distinguish a conflicting host, a switch filter, kube-proxy
     nodes,
     addresses: [healthy, conflicting, unresponsive, bound, ...proxied],
   })
+
   await addHostAddresses(fixture, 'visitor', [conflicting])
   await addHostAddresses(fixture, 'node-2', [bound]) // kube-proxy does this in IPVS mode.
   // With local routes, the kernel replies immediately and only for these addresses.
@@ -27,11 +28,13 @@ test('ARP/NDP probes distinguish a conflicting host, a switch filter, kube-proxy
     .run(['ip', '-batch', '-'], proxied.map((ip) => `route add local ${ip} dev lo`).join('\n'))
   const filter = `chain in { type filter hook ingress device node-1 priority 0; arp saddr ip ${unresponsive} drop; }`
   await run(['nft', '-f', '-'], `table netdev switch { ${filter}; }`)
+
   await fixture.startAll()
   await fixture.speaker('node-1').waitForLog('"event":"proxyArp"', LOG_TIMEOUT_MS)
   for (const event of ['addressConflict', 'addressUnresponsive', 'duplicateResponder']) {
     await fixture.speaker('node-2').waitForLog(`"event":"${event}"`, LOG_TIMEOUT_MS)
   }
+
   assert.match(
     listProbeWarnings(fixture, 'node-1').join('\n'),
     new RegExp(`^proxyArp Host ${fixture.getMac('client')} [^\n]+$`),
@@ -44,6 +47,7 @@ test('ARP/NDP probes distinguish a conflicting host, a switch filter, kube-proxy
       `duplicateResponder ${bound}: Both node-1 and node-2 answer for the address. The kernel of node-2 sends the extra reply`,
     ],
   )
+
   const learnt = await fixture.host('visitor').run(['ip', '-4', 'neighbor'])
   // node-1 also probes the address if it starts well before node-2. Each neighbor entry must be correct, whichever node
   // caused it.

@@ -214,6 +214,10 @@ test('the balancing rules deliver all flows if a node with a weight has one buck
   destroySockets(await openConnections(20))
 })
 
+/** Makes every host forget the path MTUs that it has learned. */
+const flushRouteCaches = (family: string) =>
+  run(['ip', '-all', 'netns', 'exec', 'ip', family, 'route', 'flush', 'cache'])
+
 for (const hasAffinity of [false, true]) {
   test(`the balancing rules send an ICMP error to the node of its flow ${hasAffinity ? 'with' : 'without'} affinity, also after scaling`, async () => {
     const routes = CLIENT_IPS.map((client) => `${client} dev outside mtu lock 1400`)
@@ -223,35 +227,26 @@ for (const hasAffinity of [false, true]) {
         hasAffinity,
         buckets: planNodeBuckets(node, family, [0, 1, 1, 1]).map((targets) => [undefined, undefined, targets[2]]),
       }))
+
       for (const socket of await openConnections(hasAffinity ? 1 : 6)) {
         if (isScaled) await balance([1, 0, 0, 0], () => ({ hasAffinity }))
-        await run([
-          'ip',
-          '-all',
-          'netns',
-          'exec',
-          'ip',
-          socket.remoteFamily === 'IPv6' ? '-6' : '-4',
-          'route',
-          'flush',
-          'cache',
-        ])
+        await flushRouteCaches(socket.remoteFamily === 'IPv6' ? '-6' : '-4')
         await runIpBatch(
           'router',
           routes.map((route) => `route replace ${route}`),
         )
+
         let missing = 20_000
         socket.on('data', ({ length }: Buffer) => (missing -= length)).write(Buffer.alloc(missing))
         await waitForCondition('the large response has arrived', () => missing === 0)
         socket.destroy()
       }
+
       await runIpBatch(
         'router',
         routes.map((route) => `route delete ${route}`),
       )
-      for (const family of ['-4', '-6']) {
-        await run(['ip', '-all', 'netns', 'exec', 'ip', family, 'route', 'flush', 'cache'])
-      }
+      for (const family of ['-4', '-6']) await flushRouteCaches(family)
     }
   })
 }

@@ -161,10 +161,12 @@ test('every router fails over to the other cluster when BFD detects the loss of 
     for (const { name } of ROUTERS) await waitForStableBfd({ host, name, describeState: describeRouters })
   }
   await waitForCluster('a')
+
   const command = ['env', 'TZ=UTC', 'ip', '-o', '-ts', 'monitor', 'route']
   const monitors = ROUTERS.map(({ name }) => fixture.start(name, `monitor-${name}`, command))
   await new Promise((resolve) => setTimeout(resolve, 500))
   await Promise.all(ROUTERS.map(({ name }) => setRealTimePriority(name)))
+
   const lost = NODES.flatMap(({ host, cluster }, index) =>
     cluster === 'a' ? [{ host, speaker: speakers[index] }] : [],
   )
@@ -172,6 +174,7 @@ test('every router fails over to the other cluster when BFD detects the loss of 
   await Promise.all(lost.map(({ host }) => setHostLinkState(host, 'down')))
   for (const { speaker } of lost) speaker?.signal('SIGKILL')
   await waitForCluster('b')
+
   for (const monitor of monitors) {
     const line =
       fixture

@@ -111,6 +111,7 @@ for (const { description, prefix, interfaces } of [
       await runIpBatch(fixture, node, `address add 198.18.255.${at + 1}/16 dev lan`)
     }
     await fixture.startAll()
+
     const toggleLink = (state: 'up' | 'down') => () => fixture.setLinkState(`${prefix}1`, state)
     const changeBridgeMember = (change: string) => () => runIpBatch(fixture, SECOND, `link set member ${change}`)
     for (const { owner, successor, breakLink, restoreLink } of [
@@ -124,12 +125,15 @@ for (const { description, prefix, interfaces } of [
     ] as const) {
       const prober = await startArpProber(fixture, fixture.findAddressesByRanking([owner], 3))
       await prober.waitForSoleOwner(LAN_MACS[owner], QUIET_MS)
+
       const fromMs = monotonicMs()
       await breakLink()
       await prober.waitForSoleOwner(LAN_MACS[successor], QUIET_MS)
+
       const outageMs = measureLongestReplyGapMs(prober, fromMs)
       context.diagnostic(`taken over after ${outageMs.toFixed(0)} ms without a reply`)
       assert.ok(outageMs <= MAX_FAILOVER_MS, `${outageMs} ms`)
+
       await restoreLink()
       await prober.waitForSoleOwner(LAN_MACS[owner], QUIET_MS)
       await prober.stop()

@@ -83,6 +83,8 @@ test("the speaker's network interface list reports EMFILE once and catches up wh
     runIp('link', 'del', 'near')
   })
   const isUp = () => links.list().find(({ name }) => name === 'near')?.up
+
+  // The link goes down while this process can open no file descriptor.
   execFileSync('prlimit', ['--pid', String(process.pid), '--nofile=256:'])
   const opened: number[] = []
   cleanUps.push(() => opened.splice(0).map((descriptor) => closeSync(descriptor)))
@@ -92,8 +94,10 @@ test("the speaker's network interface list reports EMFILE once and catches up wh
     for (;;) opened.push(openSync('/dev/null', 'r'))
   }
   assert.throws(exhaustDescriptors, /EMFILE/)
+
   await waitUntil(() => errors.length > 0, 'the error')
   assert.equal(isUp(), true)
+
   for (const descriptor of opened.splice(0)) closeSync(descriptor)
   await waitUntil(() => isUp() === false, 'near to be reported down')
   assert.deepEqual(errors, ['cannot list the network interfaces: system error EMFILE'])
@@ -147,6 +151,7 @@ test('attaching and detaching interfaces during an ARP flood leaks no file descr
   startFlood()
   await waitUntil(() => (fastPath.counters().addresses[0]?.replies ?? 0) > 1000, 'the flood')
   const before = countDescriptors()
+
   for (let i = 0; i < 200; i++) {
     fastPath.detach({ protocol: 'arp', index: near().index })
     assert.throws(
@@ -160,6 +165,7 @@ test('attaching and detaching interfaces during an ARP flood leaks no file descr
     }
     if (i % 20 === 0) await waitUntil(() => countDescriptors() === before, 'detached sockets to be closed')
   }
+
   await waitUntil(() => countDescriptors() === before, 'the last socket to be closed')
   const replies = fastPath.counters().addresses[0]?.replies ?? 0
   await waitUntil(() => (fastPath.counters().addresses[0]?.replies ?? 0) > replies, 'replies to resume')
@@ -170,6 +176,7 @@ test('the native ARP/NDP responder thread reports a process pause even when its 
   const tap = await openTap()
   let suspended = 0
   fastPath.listen({ onSuspended: () => suspended++, onConflict: () => undefined })
+
   // The main thread blocks for 7 s, during which about 70 conflicts are queued. Then the process is suspended.
   const claim = Buffer.from(encodeArpFrame(buildGratuitousArp('reply', CLAIMED_IP_NUMBER, HOST_MAC))).toString('hex')
   const script = `import { spawn } from 'node:child_process'
@@ -180,8 +187,10 @@ test('the native ARP/NDP responder thread reports a process pause even when its 
     setTimeout(() => { tap.kill(); process.exit() }, 7800)`
   const other = spawn(process.execPath, ['--input-type=module', '-e', script], { stdio: 'ignore' })
   cleanUps.push(() => other.kill('SIGKILL'))
+
   blockThread(8)
   await waitUntil(() => suspended > 0, 'the report of the pause')
+
   tap.drainFrames()
   fastPath.confirm()
   tap.send(REQUEST)

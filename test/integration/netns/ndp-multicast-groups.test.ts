@@ -70,25 +70,34 @@ const listGroupsOfBothLinks = () => [listSolicitedNodeGroups('near'), listSolici
 
 test('the native NDP responder joins, shares and leaves solicited-node groups per interface as its addresses change', async () => {
   const { fastPath, near, other } = await setUp()
+
   fastPath.attach('ndp', near)
   fastPath.update([{ ip: '2001:db8::1:2', links: 'all' }])
   assert.deepEqual(listGroupsOfBothLinks(), [['010002'], []])
+
   fastPath.attach('ndp', other)
   assert.deepEqual(listGroupsOfBothLinks(), [['010002'], ['010002']])
+
   fastPath.update([
     { ip: 'fd00::1:2', links: [other.index] },
     { ip: '2001:db8::3', links: [other.index] },
     { ip: '192.0.2.1', links: 'all' },
   ])
   assert.deepEqual(listGroupsOfBothLinks(), [['010002'], ['000003', '010002']])
+
   fastPath.update([{ ip: '2001:db8::1:2', links: null }])
   assert.deepEqual(listGroupsOfBothLinks(), [[], ['000003', '010002']])
+
   fastPath.update([{ ip: '2001:db8::3', links: [near.index] }])
   assert.deepEqual(listGroupsOfBothLinks(), [['000003'], ['010002']])
+
+  // The same update again changes nothing.
   fastPath.update([{ ip: '2001:db8::3', links: [near.index] }])
   assert.deepEqual(listGroupsOfBothLinks(), [['000003'], ['010002']])
+
   fastPath.detach({ protocol: 'ndp', index: near.index })
   assert.deepEqual(listGroupsOfBothLinks(), [[], ['010002']])
+
   fastPath.close()
   assert.deepEqual(listGroupsOfBothLinks(), [[], []])
 })
@@ -121,14 +130,17 @@ test('with a small optmem_max, the NDP responder joins the groups of all 2,000 a
   cleanUps.push(() => tap.close())
   await tap.ready
   const before = readdirSync('/proc/self/fd').length
+
   fastPath.attach('ndp', near)
   fastPath.update(Array.from({ length: 2000 }, (_, i) => ({ ip: formatNthAddress(i), links: 'all' })))
   await waitForGroupCount(2000, 'near')
   const sockets = readdirSync('/proc/self/fd').length - before
   assert.ok(sockets > 3 && sockets < 20, `${sockets} descriptors`)
+
   for (const i of [0, 1, 999, 1998, 1999, 2000]) tap.send(buildSolicitation(formatNthAddress(i)))
   const replies = (await tap.drainWhenIdle()).filter((frame) => frame[54] === 136)
   assert.equal(replies.length, 5)
+
   for (let i = 0; i < 500; i++) {
     fastPath.update([
       { ip: formatNthAddress(i), links: null },
@@ -137,6 +149,7 @@ test('with a small optmem_max, the NDP responder joins the groups of all 2,000 a
   }
   assert.equal(listSolicitedNodeGroups('near').length, 2000)
   assert.ok(readdirSync('/proc/self/fd').length - before <= sockets + 1, 'freed membership slots are reused')
+
   fastPath.detach({ protocol: 'ndp', index: near.index })
   assert.deepEqual(listSolicitedNodeGroups('near'), [])
   await waitUntil(() => readdirSync('/proc/self/fd').length === before, 'detached sockets to be closed')

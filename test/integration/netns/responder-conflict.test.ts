@@ -116,14 +116,17 @@ test('persistent ARP/NDP claims by external hosts raise one event per address an
     round++
     for (const [index, [, , frame]] of CLAIMS.entries()) tap.send(frame(`02:00:00:00:0${round}:f${index}`))
   }
+
   claimAll()
   await sleep(1100) // At most ten conflicts a second reach JavaScript.
   claimAll()
   await sleep(300)
   assert.deepEqual([events, counts()], [[], { [VIP]: 0, [VIP6]: 0 }], 'a brief conflict might be a failover')
+
   await sleep(1100)
   claimAll()
   await waitUntil(() => isDeepStrictEqual(counts(), { [VIP]: 4, [VIP6]: 2 }), 'every claim to be counted')
+
   assert.deepEqual(
     [...conflicts.active()].map(({ ip, mac, interface: link }) => `${ip} ${mac} ${link}`),
     [`${VIP} 02:00:00:00:03:f3 near`, `${VIP6} 02:00:00:00:03:f5 near`],

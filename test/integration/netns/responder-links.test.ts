@@ -173,6 +173,7 @@ test('a speaker on a manifest directory reports a broken excludel2.yaml and appl
     createVethPairWithoutIpv6(name, `of-${name}`)
     deferCleanup(() => runIp('link', 'del', name))
   }
+
   const script = `mount -t tmpfs none /etc
     mkdir /etc/metallb
     printf 'announcedInterfacesToExclude:\\n- ^(hidden$\\n- ^of-\\n' > /etc/metallb/excludel2.yaml
@@ -186,8 +187,10 @@ test('a speaker on a manifest directory reports a broken excludel2.yaml and appl
   deferCleanup(() => child.kill('SIGKILL'))
   const lines: string[] = []
   createInterface({ input: child.stdout }).on('line', (line) => lines.push(line))
+
   await waitUntil(() => lines.some((line) => line.includes('"unusableFile"')), 'the speaker to report the file', 20_000)
   assert.match(lines.join('\n'), /excludel2\.yaml: the regular expression .+ cannot be used/)
+
   const file = join('/proc', String(child.pid), 'root', 'etc/metallb/excludel2.yaml')
   writeFileSync(file, readFileSync(file, 'utf8').replace('(', ''))
   await waitUntil(() => lines.some((line) => line.includes('"ready"')), 'the speaker', 20_000)

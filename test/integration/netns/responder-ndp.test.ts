@@ -57,6 +57,7 @@ test('the responder replies to every unreachability probe, so a Linux client los
   client.run('sysctl', '-qw', ...short.map((setting) => `net.ipv6.neigh.far.${setting}`))
   await startResponder([VIP])
   const tap = await startTap('near')
+
   const states = new Set<string>()
   const watching = setInterval(() => {
     const state = client.showNeighbor(VIP).trim().split(' ').at(-1) ?? ''
@@ -64,10 +65,12 @@ test('the responder replies to every unreachability probe, so a Linux client los
     if (state !== 'INCOMPLETE' || states.has('REACHABLE')) states.add(state)
   }, 50)
   cleanUps.push(() => clearInterval(watching))
+
   const senderScript = `const s = require('node:dgram').createSocket('udp6'); let n = 0
     const t = setInterval(() => { s.send('x', 9, '${VIP}', () => { if (n === 300) s.close() }); if (++n === 300) clearInterval(t) }, 20)`
   await execute('nsenter', client.buildNsenterArgs(process.execPath, '-e', senderScript))
   clearInterval(watching)
+
   const frames = await tap.drainWhen((seen) => seen.filter(isDatagram).length === 300, 'all 300 datagrams')
   const solicitations = frames
     .map((frame) => decodeNdpFrame(frame))
@@ -206,6 +209,7 @@ test("the NDP responder's multicast group membership makes an MLD-snooping switc
   enableIpv6('near')
   const tap = await startTap('far')
   const nearTap = await startTap('near')
+
   const other = buildSolicitation({ target: '2001:db8::2', ...getSolicitedNodeGroup('2001:db8::2') })
   const isForwarded = async (frame: Uint8Array) => {
     nearTap.drainFrames()
@@ -213,10 +217,12 @@ test("the NDP responder's multicast group membership makes an MLD-snooping switc
     await tap.drainWhenIdle(50)
     return nearTap.drainFrames().some((received) => received[54] === 135)
   }
+
   let isSnooping = false
   for (let i = 0; i < 100 && !isSnooping; i++) isSnooping = !(await isForwarded(other))
   assert.ok(isSnooping, 'the bridge filters groups that no host has joined')
   assert.equal(await isForwarded(buildSolicitation()), false)
+
   await startResponder([VIP])
   let isReplying = false
   for (let i = 0; i < 200 && !isReplying; i++) isReplying = await getsNdpReply(tap)

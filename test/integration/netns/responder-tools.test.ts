@@ -31,6 +31,7 @@ test('tshark finds no problem in any frame that the responder sends', async () =
   const tap = await startTap('far')
   await startResponder([VIP])
   await startResponder(['198.51.100.1'])
+
   tap.send(buildSolicitation())
   tap.send(buildSolicitation({ sourceIp: '::', linkLayer: null }))
   tap.send(buildSolicitation({ destination: readInterfaceMac('near'), destinationIp: VIP, linkLayer: null }))
@@ -38,6 +39,7 @@ test('tshark finds no problem in any frame that the responder sends', async () =
   for (const senderIp of [0xc633_6409, 0]) tap.send(encodeArp({ ...request, senderIp }))
   const first = await tap.drainWhen((seen) => seen.filter(isResponderFrame).length >= 8, '8 frames')
   const frames = [...first, ...(await tap.drainWhenIdle(300))].filter(isResponderFrame)
+
   const directory = mkdtempSync(join(tmpdir(), 'wire-ndp-'))
   cleanUps.push(() => rmSync(directory, { recursive: true }))
   const file = join(directory, 'frames.pcap')
@@ -46,6 +48,7 @@ test('tshark finds no problem in any frame that the responder sends', async () =
   const args = ['-r', file, '-o', 'ip.check_checksum:TRUE', '-T', 'fields', ...fields.flatMap((field) => ['-e', field])]
   const lines = execFileSync('tshark', args, { encoding: 'utf8', stdio: ['ignore', 'pipe', 'ignore'] }).split('\n')
   const rows = lines.filter((line) => line !== '').map((line) => line.split('\t'))
+
   assert.equal(rows.length, frames.length)
   for (const [malformed, expert, checksum, info = ''] of rows) {
     assert.deepEqual([malformed, expert], ['', ''], info)
