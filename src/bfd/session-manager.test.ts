@@ -440,3 +440,23 @@ function bindMethods(fixture: Fixture) {
   const findLogLines = fixture.findLogLines.bind(fixture)
   return { clock, fastPath, sessions, reports, lines, receive, bringUp, findLogLines }
 }
+
+test('BfdSessionManager reports a peer that sends single-hop BFD to a multihop session', async () => {
+  const { clock, fastPath, sessions } = new Fixture(makeConfig({ link: null }))
+  await clock.advance(10_000)
+  const [socket] = fastPath.sockets.entries().find(([, text]) => text.includes(' 3784 ')) ?? assert.fail()
+
+  const from = { address: '192.0.2.2', port: 49_152 }
+  fastPath.listener?.onPacket({
+    socket,
+    session: null,
+    from,
+    ttl: 255,
+    bytes: encodeControlPacket({ ...PACKET, state: 'Down' }),
+  })
+
+  assert.equal(
+    [...sessions.listStatuses()][0]?.portMismatch,
+    'the peer sends single-hop BFD to port 3784, but this node expects multihop BFD on port 4784; configure multihop BFD on the router, or remove spec.ebgpMultiHop and give this node a route to the peer without a gateway',
+  )
+})

@@ -190,3 +190,17 @@ test('Allocator lets Services reuse their previous addresses from a renamed pool
   allocator.setProbingPools(new Set())
   assert.deepEqual(reconcile(), ['a=192.0.2.5', 'b=192.0.2.6'])
 })
+
+for (const { count, expected } of [
+  { count: 1, expected: 'in use by host 02:00:00:00:00:01' },
+  { count: 6, expected: 'one of many addresses for which host 02:00:00:00:00:01 answers, perhaps by proxy ARP' },
+]) {
+  test(`buildExcludedAddresses names a host that replies for ${count} of the addresses`, () => {
+    const replies = Array.from({ length: count }, (_, at) => ({
+      address: `192.0.2.${at + 1}`,
+      mac: '02:00:00:00:00:01',
+    }))
+
+    assert.equal(buildExcludedAddresses(null, [], { replies }).get('192.0.2.1')?.description, expected)
+  })
+}

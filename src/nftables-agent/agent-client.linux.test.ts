@@ -9,6 +9,7 @@ import { once } from 'node:events'
 import { createServer, type Socket } from 'node:net'
 import { constants } from 'node:os'
 import { type TestContext, test } from 'node:test'
+import { waitUntil } from '../../test/framework/netns/poll.ts'
 import { systemClock as clock } from '../lib/clock.ts'
 import { NftablesAgentClient } from './agent-client.ts'
 import {
@@ -91,5 +92,33 @@ test('the client of the nftables agent names an enabled table if the removal of 
     client.close()
     server.close()
   })
-  assert.match(await failure.promise, /cannot write its ping rules \(EPERM\)/)
+  assert.equal(
+    await failure.promise,
+    'The nftables agent cannot write its ping rules (EPERM). Give the container "nftables-agent" the capability NET_ADMIN, outside of a user namespace.',
+  )
+})
+
+test('the client of the nftables agent points to the OUTPUT chain if the agent reports ECANCELED', async (t) => {
+  const { rules, sendReport } = await createConnectedClient(t)
+
+  sendReport(1, constants.errno.ECANCELED)
+  await waitUntil(() => rules.state.code === 'failing', 'the report')
+
+  assert.match('reason' in rules.state ? rules.state.reason : '', /\(ECANCELED\)\. A firewall .* its OUTPUT chain\.$/)
+})
+
+test('the client of the nftables agent names the container if the agent is unreachable', async (t) => {
+  const failure = Promise.withResolvers<string>()
+  const client = new NftablesAgentClient({
+    socketPath: '/nonexistent/socket',
+    tables: ['ping'],
+    clock,
+    onChange: (state) => state.code === 'absent' && failure.resolve(state.reason),
+  })
+  t.after(() => client.close())
+
+  assert.match(
+    await failure.promise,
+    /^The nftables agent is unreachable at .* the container "nftables-agent" runs in this Pod, and read its log\.$/,
+  )
 })

@@ -37,7 +37,8 @@ const CASES: readonly Case[] = [
     name: "node-b's advertised interface is a bridge port",
     unusable: BRIDGE_PORT,
     owner: 'node-a',
-    message: /node-b .*eth0 is a port of br0; name br0/,
+    message:
+      /^node node-a .*, and node-b has no usable interface \(eth0 is a port of br0; name br0 in spec\.interfaces instead\)$/,
   },
   {
     name: 'node-b has a bridge port and a usable advertised interface',

@@ -30,6 +30,7 @@ test('renderPeersTable and renderPeerDetails say that the uplink of a local peer
   for (const render of [renderPeersTable, renderPeerDetails]) {
     assert.equal(render(response, NOW_MS).match(/its sessions with the routers are not checked/g)?.length, 1)
   }
+  assert.match(renderPeersTable(response, NOW_MS), /: the peer is a BGP daemon on the node itself, .* not checked\.$/m)
 })
 
 test('renderPeersTable lists all peers and the number of suppressed routes', () => {

@@ -456,3 +456,15 @@ test('explain omits the log entries that repeat why a Service has no address', a
     ['earlier failure', 'cleared'],
   )
 })
+
+test("explain pool lists a BGPPeer's address as used by others", async () => {
+  const objects = [buildPoolObject('lan', ['192.0.2.0/24']), buildPeerObject('tor', { peerAddress: '192.0.2.1' })]
+
+  const { summary, steps } = await runExplain('pool', 'lan', { objects })
+
+  assert.match(summary, /\. 192\.0\.2\.1 is the address of BGPPeer tor\. /)
+  assert.deepEqual(
+    steps.find(({ title }) => title === 'Used by others')?.facts.map(({ text }) => text),
+    ['the address of BGPPeer tor (allocated only on request)'],
+  )
+})

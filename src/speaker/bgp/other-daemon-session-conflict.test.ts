@@ -4,7 +4,11 @@ import { test } from 'node:test'
 import { buildLink } from '../../../test/framework/fake/link-builder.ts'
 import type { OtherProcessTcpConnection } from '../../net/bgp-sockets.ts'
 import type { Link } from '../../net/links.ts'
-import { findConflictingConnection, type SessionEndpoints } from './other-daemon-session-conflict.ts'
+import {
+  describeBgpSessionConflict,
+  findConflictingConnection,
+  type SessionEndpoints,
+} from './other-daemon-session-conflict.ts'
 
 const createLink = (index: number, name: string, fields: Partial<Link> = {}): Link => {
   return buildLink({ index, name, mac: null, ...fields })
@@ -115,3 +119,10 @@ for (const { title, session: fields, ports: [localPort, remotePort] = [40_000, 1
     assert.equal(findConflictingConnection(session, [connection], LINKS), isConflict ? connection : null)
   })
 }
+
+test('describeBgpSessionConflict names both addresses and the remedies', () => {
+  assert.equal(
+    describeBgpSessionConflict({ source: '192.0.2.1', address: '192.0.2.254', port: 179, scope: null, vrf: null }),
+    'Another process on this node has a BGP connection between 192.0.2.1 and 192.0.2.254. The speaker does not connect, because the router could drop that session and its routes. Set spec.sourceAddress of the BGPPeer to a second address of this node, or remove this peer from the other BGP daemon (often the network plugin).',
+  )
+})

@@ -117,3 +117,19 @@ for (const { name, bound = OLD, steps, listedMs = Infinity, isChanged } of CASES
     assert.equal(await Promise.race([changed, Promise.resolve('waiting')]), isChanged ? undefined : 'waiting')
   })
 }
+
+test('waitForAddressChange logs the old and the new address', async () => {
+  const clock = new SimClock()
+  const links = new SimLinks([link('eth0', OLD)])
+  const warnings: string[] = []
+  const log = { ...createLog('none'), warn: (message: string) => void warnings.push(message) }
+  const changed = waitForAddressChange(OLD, { links, isListed: () => true, clock, log })
+
+  links.replace([link('eth0', NEW)])
+  await clock.advance(60_000)
+  await changed
+
+  assert.deepEqual(warnings, [
+    `the address of this node has changed from ${OLD} to ${NEW}; exiting, so that the kubelet restarts this container`,
+  ])
+})

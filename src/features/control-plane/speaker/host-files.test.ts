@@ -55,7 +55,11 @@ test('readGossipKey derives the same key in every release, so that nodes can be 
 })
 
 for (const { name, file, expected } of [
-  { name: 'a missing file', file: { create() {} }, expected: /secretkey does not exist\. Create it/ },
+  {
+    name: 'a missing file',
+    file: { create() {} },
+    expected: /^The memberlist key \S+secretkey does not exist\. Create it .* to the others\.$/,
+  },
   { name: 'a directory', file: { create: (path: string) => mkdirSync(path) }, expected: /cannot be read \(EISDIR/ },
   { name: 'an empty file', file: { secret: '' }, expected: /has 0 bytes/ },
   { name: 'a short key', file: { secret: `${SECRET.slice(1)}\n` }, expected: /has 15 bytes, but needs at least 16/ },

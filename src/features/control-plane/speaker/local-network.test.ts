@@ -52,7 +52,12 @@ for (const { name, vip = '10.0.0.10', peers = ['10.0.0.11', '10.0.0.12'], links,
   { name: 'accepts a /31', vip: '10.0.0.13', links: [build('eth0', '10.0.0.12/31')], expected: /^10.0.0.12 in/ },
   { name: 'rejects the network address', vip: '10.0.0.0', links: [ETH0], expected: /is reserved in the network/ },
   { name: 'rejects the broadcast address', vip: '10.0.0.255', links: [ETH0], expected: /is reserved in the network/ },
-  { name: 'lists the other networks', vip: '10.1.0.1', links: [ETH0], expected: /networks: 10.0.0.0\/24 on eth0\)/ },
+  {
+    name: 'lists the other networks',
+    vip: '10.1.0.1',
+    links: [ETH0],
+    expected: /^The VIP 10.1.0.1 .*networks: 10.0.0.0\/24 on eth0\)\. Set --address .* nodes share\.$/,
+  },
   { name: 'reports a missing IP family', vip: 'fd00::1', links: [ETH0], expected: /none in this IP family/ },
   { name: 'rejects a tunnel', links: [build('wg0', '10.0.0.12/24', { mac: null })], expected: /no Ethernet network/ },
   {

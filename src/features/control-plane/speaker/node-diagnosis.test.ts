@@ -44,7 +44,7 @@ const CASES: readonly Readonly<{
     name: 'an owner that cannot be joined',
     seen: { ...USED, holderPeer: '192.0.2.11' },
     expected: 'Blocked addressInUse',
-    message: /^The node 192.0.2.11 .*same key.*port 7950/,
+    message: /^The node 192.0.2.11 .*same key.*port 7950.*--migrate\.$/,
   },
   { name: 'a local interface', seen: ON_INTERFACE, expected: 'Blocked addressInUse', message: /interface eth0/ },
   { name: 'a migration from another node', seen: { ...USED, isMigrating: true }, expected: 'Standby' },
@@ -63,7 +63,7 @@ const CASES: readonly Readonly<{
     name: 'a new node with a wrong key',
     seen: { ...USED, ...OTHER_KEY },
     expected: 'Blocked keyMismatch addressInUse',
-    message: /cannot join 192.0.2.11/,
+    message: /^This node cannot join 192.0.2.11, .* the same key file .* that you have changed\.$/,
   },
   { name: 'a joined node beside a wrong key', seen: OTHER_KEY, expected: 'Active keyMismatch' },
   {
@@ -71,8 +71,19 @@ const CASES: readonly Readonly<{
     seen: { ...CHECKING, ...OTHER_KEY, isAlone: false },
     expected: 'Starting keyMismatch',
   },
-  { name: 'a later conflict', seen: { conflictingMac: MAC }, expected: 'Active addressInUse', message: /:09/ },
+  {
+    name: 'a later conflict',
+    seen: { conflictingMac: MAC },
+    expected: 'Active addressInUse',
+    message: /^Another host .*:09\) also announces .* from that host\.$/,
+  },
   { name: 'a restarted keepalived', seen: { interfaceWithVip: 'eth0' }, expected: 'Active addressInUse' },
+  {
+    name: 'a BFD port that is in use',
+    seen: { busyBfdPort: 7951 },
+    expected: 'Active portInUse',
+    message: /^Port 7951\/UDP for BFD was in use .* with --l2-bfd-port\.$/,
+  },
   { name: 'a lost network', seen: { networkError: 'gone' }, expected: 'Blocked noLocalNetwork' },
   { name: 'a duplicate name', seen: { nameConflict: 'has a twin' }, expected: 'Blocked nameConflict' },
   {

@@ -30,6 +30,7 @@ async function startProber(count: number, hasSeenDirectServerReturn = false) {
   const specs = new Map<string, DataPathTargetSpec>()
   const probes: string[] = []
   const reported = new Set<string>()
+  const messages: string[] = []
   const network = { respond: (_service: string, _node: string): DataPathAttemptOutcome => 'ok' }
   const speakers = new Set(['a', 'b', 'c'])
   const limiter = new ClusterRateLimiter(clock, { node: 'b', liveSpeakers: () => speakers, perSecond: () => 5 })
@@ -46,7 +47,7 @@ async function startProber(count: number, hasSeenDirectServerReturn = false) {
       },
     },
     clock,
-    log: createLog('none'),
+    log: createLog('info', (line) => messages.push(JSON.parse(line).msg)),
   })
   prober.listen((_, current) => void (current && isDataPathFailure(current.outcome) && reported.add(current.service)))
   const set = (service: string, fields: Partial<DataPathTargetSpec> = {}) => {
@@ -59,7 +60,7 @@ async function startProber(count: number, hasSeenDirectServerReturn = false) {
   probes.length = 0
   const listFailed = () =>
     [...prober.results()].filter(({ outcome }) => isDataPathFailure(outcome)).map(({ service }) => service)
-  return { clock, prober, specs, probes, reported, network, set, listFailed }
+  return { clock, prober, specs, probes, reported, network, set, listFailed, messages }
 }
 
 const NODE_FAULT_CASES = [
@@ -79,6 +80,20 @@ for (const { count, detectMs } of NODE_FAULT_CASES) {
     assert.deepEqual(listFailed(), [])
   })
 }
+
+test('DataPathProber logs the start and the end of a failure', async () => {
+  const { clock, network, messages } = await startProber(1)
+
+  network.respond = () => 'timeout'
+  await clock.advance(60_000)
+  network.respond = () => 'ok'
+  await clock.advance(60_000)
+
+  assert.deepEqual(messages, [
+    'the data path probe of default/s0 port 80 through a failed: timeout',
+    'the data path probe of default/s0 port 80 through a no longer fails',
+  ])
+})
 
 test('DataPathProber finds a fault of a node with one Service among a thousand of another node', async () => {
   const { clock, network, set, listFailed } = await startProber(1000)

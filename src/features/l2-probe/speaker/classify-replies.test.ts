@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { classifyProbeReplies } from './classify-replies.ts'
+import { classifyProbeReplies, formatProxyArpWarning } from './classify-replies.ts'
 
 const NO_REPLY = { node: 'b', link: 'eth0', owner: 'a', nodes: [], externalHosts: [], hasLocalKernelReply: false }
 const CASES = [
@@ -39,3 +39,58 @@ for (const { name, replies, expected } of [
     assert.match(JSON.stringify(classifyProbeReplies(all, { port: 7946, getSpeakerState: () => 'native' })), expected)
   })
 }
+
+const RENUMBER = 'take the address out of the pool, and give the Service another one.'
+const MESSAGE_CASES = [
+  {
+    name: 'a speaker with another key',
+    replies: { nodes: ['a', 'c'] },
+    speaker: 'otherKey',
+    code: 'duplicateResponder',
+    message:
+      'Both a and c answer for the address. The speaker on c is in a separate memberlist with a different key. Restart the speakers that have the old key.',
+  },
+  {
+    name: 'an unreachable speaker',
+    replies: { nodes: ['a', 'c'] },
+    speaker: 'unreachable',
+    code: 'duplicateResponder',
+    message:
+      'Both a and c answer for the address. The speaker on c is in a separate memberlist. Open port 7946 (TCP and UDP) between the nodes, and give all speakers the same key.',
+  },
+  {
+    name: "a second reply from MetalLB's speaker",
+    replies: { nodes: ['a', 'c'] },
+    speaker: 'metallb',
+    code: 'duplicateResponder',
+    message: `Both a and c answer for the address. MetalLB's speaker runs on c, and elects by its own rule. Finish the switch to metallb-ts. If kube-proxy runs in IPVS mode, set strictARP: true. If the node uses the address itself, ${RENUMBER}`,
+  },
+  {
+    name: "a missing reply from MetalLB's speaker",
+    replies: {},
+    speaker: 'metallb',
+    code: 'addressUnresponsive',
+    message:
+      "Node a should answer for the address, but b gets no ARP/NDP reply on interface eth0. Node a itself is reachable there. MetalLB's speaker runs on a, and may elect another node. Read its log, or finish the switch to metallb-ts.",
+  },
+  {
+    name: 'an external host',
+    replies: { nodes: ['a'], externalHosts: ['02:00:00:00:00:09'] },
+    speaker: 'native',
+    code: 'addressConflict',
+    message: `Host 02:00:00:00:00:09 answers for the address on interface eth0 of b. To end the conflict, ${RENUMBER}`,
+  },
+] as const
+for (const { name, replies, speaker, code, message } of MESSAGE_CASES) {
+  test(`classifyProbeReplies describes ${name}`, () => {
+    const all = { ...NO_REPLY, interfaces: 'all', ...replies } as const
+    assert.deepEqual(classifyProbeReplies(all, { port: 7946, getSpeakerState: () => speaker }), { code, message })
+  })
+}
+
+test('formatProxyArpWarning names the host and the remedy', () => {
+  assert.equal(
+    formatProxyArpWarning([{ mac: '02:00:00:00:00:09', link: 'eth0' }]),
+    'Host 02:00:00:00:00:09 on interface eth0 answers for many addresses. It is a router with proxy ARP, or an attacker. The speakers ignore its replies, but clients that accept them may not reach the Services. Turn proxy ARP off for the pools.',
+  )
+})

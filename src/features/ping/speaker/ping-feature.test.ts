@@ -103,6 +103,15 @@ for (const { name, links, expected } of TARGET_CASES) {
   })
 }
 
+test('PingFeature names the eBPF data plane beside which it answers no ping', () => {
+  const { announce, formatFindings } = createFixture([ETH0, buildLink('cilium_host', [])])
+  announce()
+  assert.equal(
+    formatFindings(),
+    'pingDisabled: This node answers no ping for Service addresses, because Cilium forwards with eBPF (there is an interface cilium_host). Set the Helm value speaker.ping=false.',
+  )
+})
+
 test('PingFeature reports a family without a local address until the node gets one, and then keeps that target', () => {
   const { announce, setLinks, listTargets, formatFindings } = createFixture([ETH0])
   announce({ ips: ['10.0.0.1', '2001:db8::1'] })

@@ -169,6 +169,7 @@ test('ReturnPath keeps redirecting after three lost probes, warns once after fou
   answers.eth1 = []
   await clock.advance(20_000)
   assert.deepEqual([describeRoute(), listCodes(), warnings.length], ['off', ['gatewayUnreachable'], 1])
+  assert.match(warnings.join(), /^Gateway 192\.0\.2\.1 of pool \S+ does not answer ARP on eth1\. .* spec\.gateways\.$/)
   assert.match(await metrics.render(), /^metallb_gateway_up\{gateway="192\.0\.2\.1"\} 0$/m)
   answers.eth1 = [ROUTER_MAC]
   await clock.advance(3000)
@@ -371,7 +372,11 @@ test("ReturnPath replans with policy routing when the agent reports that the gat
   assert.deepEqual([feature.listGateways()[0]?.method, replanCount], ['Duplicate', 0])
   loseDup('ipv4')
   assert.deepEqual([feature.listGateways()[0]?.method, replanCount], ['PolicyRouting', 1])
-  assert.match(infos.at(-1) ?? '', /; selected policy routing for replies$/, 'it must not claim that the rules exist')
+  assert.equal(
+    infos.at(-1),
+    `gateway ${GATEWAY} answers on eth1 from ${ROUTER_MAC}; selected policy routing for replies`,
+    'it must not claim that the rules exist',
+  )
 })
 
 test('ReturnPath passes the result of each gateway in a network of the node to the election', async () => {
