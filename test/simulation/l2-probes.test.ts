@@ -434,6 +434,8 @@ async function startWithRouter(count: number): Promise<ProbeFixture> {
 const listFailedAddresses = ({ probers }: ProbeFixture) =>
   probers.flatMap((prober) => [...prober.report().failures.keys()]).toSorted()
 
+const buildBlamePattern = (node: string) => new RegExp(`Node ${node} should answer`)
+
 for (const { name, nodes, hasRouter } of [
   { name: 'a router', nodes: 2, hasRouter: true },
   { name: 'a third node', nodes: 3, hasRouter: false },
@@ -447,10 +449,8 @@ for (const { name, nodes, hasRouter } of [
     assert.deepEqual(listFailedAddresses(fixture), cluster.listOwnedAddresses(cluster.getNode(1)).toSorted())
     assert.equal(fixture.events.length, listFailedAddresses(fixture).length)
     for (const line of fixture.eventLines) {
-      assert.match(
-        line,
-        /^addressUnresponsive \S+ Node node1 should answer .* Other hosts there reply\. .*switch port of node1/,
-      )
+      assert.match(line, buildBlamePattern('node1'))
+      assert.match(line, /^addressUnresponsive .* Other hosts there reply\. .*switch port of node1/)
     }
     fixture.cutOff.clear()
     assert.ok(await cluster.runUntil(() => fixture.progress['ok'] === 8, 40_000))
@@ -464,7 +464,7 @@ test('ARP/NDP probes blame no other node while the port of the probing node star
     await fixture.cluster.advance(cutOffMs)
     fixture.cutOff.clear()
     await fixture.cluster.advance(15_000)
-    assert.doesNotMatch(fixture.eventLines.join('\n'), /node0 should answer/)
+    assert.doesNotMatch(fixture.eventLines.join('\n'), buildBlamePattern('node0'))
   }
 })
 

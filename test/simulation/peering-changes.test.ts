@@ -336,13 +336,11 @@ test('a Service of another class is announced in both families while its pool li
   await node.stop()
 })
 
-for (const { name, address, expected } of [
-  {
-    name: "another address than the Node's",
-    address: '10.0.0.77',
-    expected: /came from 10\.0\.0\.\d+, which is not an/,
-  },
-  { name: "the Node's address", address: NODE_IPV4, expected: /^(?!.*came from).*session not up/ },
+const SOURCE_HINT = /came from 10\.0\.0\.\d+, which is not an/
+
+for (const { name, address, hasSourceHint } of [
+  { name: "another address than the Node's", address: '10.0.0.77', hasSourceHint: true },
+  { name: "the Node's address", address: NODE_IPV4, hasSourceHint: false },
 ]) {
   test(`a speaker logs why a router rejected a connection from ${name}`, async () => {
     const sim = new PeeringSimulation(buildTorPeer())
@@ -350,7 +348,10 @@ for (const { name, address, expected } of [
     await sim.startRouter(TOR_ADDRESS, {}, ['10.0.0.77'])
     const node = await new PeeringNode(sim).start()
     await sim.advance(5000)
-    assert.match(node.lines.find((line) => line.includes('sessionFailed')) ?? '', expected)
+
+    const failure = node.lines.find((line) => line.includes('sessionFailed')) ?? ''
+    assert.match(failure, /session not up/)
+    assert.equal(SOURCE_HINT.test(failure), hasSourceHint, failure)
     await node.stop()
   })
 }
