@@ -35,19 +35,28 @@ export class LoggedProcess {
     this.#child = host ? host.spawn(command, log) : spawn(executable, args, { stdio: ['ignore', log, log] })
   }
 
-  /** Waits until the log contains `text`. Throws on timeout or if the process exits first. */
-  async waitForLog(text: string, timeoutMs: number = DEFAULT_TIMEOUT_MS): Promise<void> {
-    const describeTimeout = () => `${this.name} did not log ${text} after starting. ${this.describe()}`
+  /**
+   * Waits until the log contains a string, or one of its lines matches a pattern. Throws on timeout or if the process
+   * exits first.
+   */
+  async waitForLog(expected: string | RegExp, timeoutMs: number = DEFAULT_TIMEOUT_MS): Promise<void> {
+    const isLogged = () =>
+      typeof expected === 'string' ? this.log.includes(expected) : this.findLogLines(expected).length > 0
+    const describeTimeout = () => `${this.name} did not log ${expected} after starting. ${this.describe()}`
 
     await pollUntil(
       () => {
-        if (this.log.includes(text)) return true
+        if (isLogged()) return true
         if (this.#readState() === 'has exited') throw createExpectationError(describeTimeout())
         return undefined
       },
       describeTimeout,
       timeoutMs,
     )
+  }
+
+  findLogLines(pattern: RegExp): string[] {
+    return this.log.split('\n').filter((line) => pattern.test(line))
   }
 
   signal(signal: NodeJS.Signals): void {

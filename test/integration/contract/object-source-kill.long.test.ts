@@ -7,7 +7,6 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { OperationalError } from '../../../src/lib/errors.ts'
 import type { ObjectSource } from '../../../src/lib/kube-object.ts'
 import { createLog } from '../../../src/lib/log.ts'
 import { createDirectoryStore } from '../../../src/manifests/store/directory-store.ts'
@@ -158,11 +157,8 @@ test(`the manifest directory store loses and duplicates no write when the contro
 test('the manifest directory store rejects a second controller and names the process that holds the lock', () =>
   DirectoryFixture.run(async (fixture) => {
     const { child } = await fixture.spawn()
-    const expected = new RegExp(`another controller, process ${child.pid}, already writes to `)
-    await assert.rejects(
-      fixture.start(),
-      (thrown) => thrown instanceof OperationalError && expected.test(thrown.message),
-    )
+    await assert.rejects(fixture.start(), { kind: { code: 'locked', path: fixture.path('.status'), pid: child.pid } })
+
     await fixture.kill(child)
     await fixture.start()
   }))

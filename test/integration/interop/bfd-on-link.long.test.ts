@@ -4,6 +4,7 @@ import '../../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { suite, test } from 'node:test'
+import { mention } from '../../framework/mention.ts'
 import { pollUntil, SLOW_POLLING } from '../../framework/netns/poll.ts'
 import { getSandboxDirectory } from '../../framework/netns/sandbox.ts'
 import {
@@ -85,7 +86,7 @@ await suite('the choice between single-hop and multihop BFD for on-link peers', 
       const text = await fixture
         .host('port')
         .run(['sh', '-c', '"$@" || :', 'sh', LAUNCHER, ...command, '--run-dir', runDirectory])
-      assert.match(text, /sends single-hop BFD to port 3784, but this node expects multihop BFD on port 4784/)
+      assert.match(text, mention('sends single-hop BFD', 'port 3784', 'expects multihop BFD', 'port 4784'))
     }
   })
 })

@@ -5,6 +5,7 @@
  */
 import assert from 'node:assert/strict'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { mention } from '../../framework/mention.ts'
 import { pollUntil, SLOW_POLLING } from '../../framework/netns/poll.ts'
 import { BirdRouter } from '../../framework/routers/bird.ts'
 import type { TestRouter } from '../../framework/routers/router.ts'
@@ -135,7 +136,7 @@ export async function assertSpeakerYields(fixture: BgpFixture, name: string, tes
   assert(isHeldDown(await fetchSpeakerPeer(name, 'tor')))
   const warnings = readPeerLogEntries(fixture, speaker, 'tor').filter(({ event }) => event === 'bgpSessionConflict')
   assert.equal(warnings.length, 1)
-  assert.match(warnings[0]?.msg ?? '', /Another process on this node has a BGP connection .* spec\.sourceAddress/)
+  assert.match(warnings[0]?.msg ?? '', mention('another process', 'BGP connection', 'spec.sourceAddress'))
 
   // MetalLB's FRR container ends like this during a migration.
   await daemon.stop('SIGKILL')

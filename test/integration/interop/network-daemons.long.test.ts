@@ -8,6 +8,7 @@ import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
+import { mention } from '../../framework/mention.ts'
 import type { FailoverFixture } from '../../framework/netns/failover-fixture.ts'
 import { generateServiceAddresses } from '../../framework/netns/failover-manifests.ts'
 import type { LoggedProcess } from '../../framework/netns/logged-process.ts'
@@ -129,7 +130,7 @@ test("the speaker's probes and announcements cost no host an address, route or V
   const launcher = ['env', `METALLB_ML_BIND_ADDR=${NODE_ADDRESS}`, join(import.meta.dirname, '../../../bin/metallb')]
   await assert.rejects(
     fixture.host(NODE).run([...launcher, 'probe-address', `${DHCPCD_ADDRESS}:80`, '--for', '1']),
-    /all connection attempts to .+ failed/,
+    mention('all connection attempts', `${DHCPCD_ADDRESS}:80`, 'failed'),
   )
   assert.deepEqual([master.log, backup.log].map(listTransitions), [masterLog, backupLog].map(listTransitions))
   const packets = capture.log
@@ -185,8 +186,8 @@ test('the speaker reports a Linux router with proxy ARP and its default delay as
   for (const address of generateServiceAddresses(3)) {
     assert.deepEqual(await probeFrom(fixture, PROBER, [address]), [[fixture.getMac('visitor')]])
   }
-  assert.match(
-    listProbeWarnings(fixture, NODE).join('\n'),
-    new RegExp(`^proxyArp Host ${fixture.getMac('visitor')} [^\n]+$`),
-  )
+
+  const [warning = '', ...others] = listProbeWarnings(fixture, NODE)
+  assert.match(warning, mention('proxyArp', fixture.getMac('visitor')))
+  assert.deepEqual(others, [])
 })

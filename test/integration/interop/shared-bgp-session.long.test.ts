@@ -10,6 +10,7 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { parseAllDocuments } from 'yaml'
 import { asRecord } from '../../../src/lib/unstructured.ts'
+import { mention } from '../../framework/mention.ts'
 import { pollUntil, SLOW_POLLING, waitUntil } from '../../framework/netns/poll.ts'
 import { run } from '../../framework/netns/run-command.ts'
 import { getSandboxDirectory } from '../../framework/netns/sandbox.ts'
@@ -173,7 +174,7 @@ for (const [index, { name, node, kind, config, peer }] of CASES.entries()) {
     })
 
     await context.test('peers says that the uplink is not checked', async () => {
-      assert.match(await runPeers(node), /Established[^]*local: .*its sessions with the routers are not checked/)
+      assert.match(await runPeers(node), mention('Established', 'local', 'routers', 'not checked'))
     })
 
     await context.test('a session that the daemon rejects is not blamed on its source address', async () => {
@@ -189,7 +190,7 @@ for (const [index, { name, node, kind, config, peer }] of CASES.entries()) {
         () => fixture.readLog(speaker),
         SLOW_POLLING,
       )
-      assert.doesNotMatch(reason, /not an address of Node/)
+      assert.doesNotMatch(reason, /spec\.sourceAddress/)
       for (const child of [speaker, server]) child.signal('SIGKILL')
     })
   })

@@ -14,6 +14,7 @@ import { LAUNCHER, MetallbProcess } from '../../framework/apiserver/metallb-proc
 import { buildMetallbObject, buildPool, buildService } from '../../framework/apiserver/object-builders.ts'
 import { createScratchDirectory } from '../../framework/apiserver/scratch-directory.ts'
 import { waitForObject } from '../../framework/apiserver/wait-for-objects.ts'
+import { mention } from '../../framework/mention.ts'
 import { runIp } from '../../framework/netns/network-namespace.ts'
 import { pollUntil } from '../../framework/netns/poll.ts'
 import { getIngressIp, SERVICES_PATH } from '../apiserver/controller/controller-fixture.ts'
@@ -41,7 +42,7 @@ before(async () => {
   ]
   controller = new MetallbProcess(['controller', ...commonFlags, '--webhook-mode=disabled'])
   await Promise.all([
-    controller.waitForLog('configuration in use'),
+    controller.waitForLog(({ msg }) => mention('configuration in use').test(msg)),
     ...NODE_NAMES.map((node) => fixture.startSpeaker(node)),
   ])
   await fixture.waitForBfdMesh()
@@ -118,7 +119,8 @@ test('the controller skips the addresses of a live host and a BGPPeer for Servic
     buildServiceInPool('late', 'new'),
   ])
   assert.deepEqual([await waitForAddress('early'), await waitForAddress('late')], ['192.168.1.26', '192.168.1.28'])
-  assert.match(await waitForExplanation('new', /the address of BGPPeer tor/), /host 02:00:00:00:00:c8/)
+  const explanation = await waitForExplanation('new', mention('address of BGPPeer', 'tor'))
+  assert.match(explanation, mention('host 02:00:00:00:00:c8'))
 })
 
 test('the controller skips an address in a new IPv6 pool that a host responds for', async () => {
@@ -136,7 +138,7 @@ test('the controller skips and explains addresses on node interfaces, except tho
   await applyManifests(fixture.server.client, [buildPool('routed', '198.51.100.1-198.51.100.9')])
   await waitForExplanation(
     'routed',
-    /198\.51\.100\.1 is in use on interface eth0 of Node node-1.*interface lo of Node node-2/s,
+    mention('198.51.100.1', 'in use', 'interface eth0', 'Node node-1', 'interface lo', 'Node node-2'),
   )
   await applyManifests(fixture.server.client, [buildServiceInPool('web', 'routed')])
   assert.equal(await waitForAddress('web'), '198.51.100.3')

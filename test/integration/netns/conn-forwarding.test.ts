@@ -23,6 +23,7 @@ import {
   listNftObjects,
   mustParseIp,
   openConnectionsViaNode,
+  RESTORE_WARNING,
   routeServicesToNode,
   runIpBatch,
   SERVICE_IPS,
@@ -328,7 +329,7 @@ test('the connection forwarding rules outlive the nftables agent and are restore
   await second.restart()
   assert.ok((await second.readCounters()).passed >= 20, 'the counters survive the restart')
   await applyNftScript('node-2', `flush ruleset\n${buildKubeProxyRules(2)}`)
-  await second.process.waitForLog('writing them again', TIMEOUT_MS)
+  await second.process.waitForLog(RESTORE_WARNING, TIMEOUT_MS)
   await second.readCounters()
   assert.equal(await countBrokenConnections(sockets), 0)
   destroySockets(sockets)

@@ -8,6 +8,7 @@ import { systemClock as clock } from '../../../src/lib/clock.ts'
 import { CONTROL_PLANE_PORTS } from '../../../src/model/node/control-plane.ts'
 import { NftablesAgentClient } from '../../../src/nftables-agent/agent-client.ts'
 import { DETECTOR_GRACE_MS } from '../../../src/speaker/membership/config.ts'
+import { mention } from '../../framework/mention.ts'
 import { sleep } from '../../framework/netns/network-namespace.ts'
 import { AGENT_BINARY } from './conn-forwarding-fixture.ts'
 import { FAMILIES, type Host, Subnet, startPair, TABLE } from './control-plane-fixture.ts'
@@ -26,7 +27,7 @@ suite('a running control-plane speaker', { concurrency: 4 }, () => {
     const subnet = new Subnet(t)
     const { owner, other, client } = await startPair(subnet)
     await owner.stop('SIGKILL', ['nftables-agent'])
-    assert.match(await owner.waitForPhase('Blocked', 'agentFailed'), /"nftables-agent"/)
+    assert.match(await owner.waitForPhase('Blocked', 'agentFailed'), mention('container nftables-agent'))
     await client.waitForAnswer(other)
     owner.startPod()
     await subnet.waitForOwner([owner, other])
@@ -73,10 +74,15 @@ suite('a running control-plane speaker', { concurrency: 4 }, () => {
     const owner = await subnet.waitForOwner(nodes)
     const speaker = owner.getProcess('speaker')
     await owner.stop('SIGKILL', ['server'])
+
     const { length } = speaker.log
     await owner.run(`nft 'table ip cut { chain in { type filter hook input priority 0; iifname eth0 drop; }; }'`)
-    await subnet.waitFor('the owner is passive', () => speaker.log.includes('sees neither', length))
-    assert.doesNotMatch(speaker.log.slice(length), /is dead.*sees neither/s)
+    const findPassiveOffset = () => speaker.log.slice(length).search(mention('sees neither'))
+    await subnet.waitFor('the owner is passive', () => findPassiveOffset() >= 0)
+
+    const earlierLines = speaker.log.slice(length, length + findPassiveOffset()).split('\n')
+    const memberChanges = earlierLines.filter((line) => line.includes('"event":"member"'))
+    for (const line of memberChanges) assert.match(line, mention('alive'))
   })
 
   test('hands the VIP over while its agent hangs', async (t) => {
@@ -85,7 +91,7 @@ suite('a running control-plane speaker', { concurrency: 4 }, () => {
     owner.getProcess('nftables-agent').signal('SIGSTOP')
     await owner.stop('SIGKILL', ['server'])
     await client.waitForAnswer(other)
-    assert.match(await owner.waitForPhase('Blocked', 'agentFailed'), /has not answered/)
+    assert.match(await owner.waitForPhase('Blocked', 'agentFailed'), mention('not answered'))
     owner.getProcess('nftables-agent').signal('SIGCONT')
     await owner.waitForPhase('Active')
     await owner.waitForAnswer(other)
@@ -270,7 +276,7 @@ suite('a running control-plane speaker', { concurrency: 4 }, () => {
       ip address delete ${node.address}/64 dev eth0`)
     const speaker = node.getProcess('speaker')
     await subnet.waitFor('the speaker exits', () => speaker.hasExited)
-    assert.match(speaker.log, new RegExp(`from ${node.address} to ${subnet.formatAddress(77)}`))
+    assert.match(speaker.log, mention(`${node.address} to ${subnet.formatAddress(77)}`))
     node.startPod()
     await client.waitForAnswer(node)
   })

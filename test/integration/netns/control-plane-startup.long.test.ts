@@ -5,6 +5,7 @@ import assert from 'node:assert/strict'
 import { existsSync } from 'node:fs'
 import { suite, test } from 'node:test'
 import { CONTROL_PLANE_PORTS } from '../../../src/model/node/control-plane.ts'
+import { mention } from '../../framework/mention.ts'
 import { FAMILIES, type Host, KEY, Subnet, startPair } from './control-plane-fixture.ts'
 
 const OTHER_KEY = { key: 'the key of another cluster' }
@@ -25,7 +26,7 @@ suite('a starting control-plane speaker', { concurrency: 4 }, () => {
     owner.startPod()
     await client.waitForAnswer(owner)
     node.startPod(OTHER_KEY)
-    assert.match(await node.waitForPhase('Blocked', 'keyMismatch', 'addressInUse'), /same key/)
+    assert.match(await node.waitForPhase('Blocked', 'keyMismatch', 'addressInUse'), mention('same key'))
     await owner.waitForPhase('Active', 'keyMismatch')
     assert.deepEqual(await client.listVipHolders(), [owner.mac])
     await node.stopPod()
@@ -99,7 +100,7 @@ suite('a starting control-plane speaker', { concurrency: 4 }, () => {
     client.start('garbage', ['bash', '-c', `while sleep 0.1; do ${send}; done`])
     node.startPod()
     await client.waitForAnswer(node)
-    await node.getProcess('speaker').waitForLog('cannot be decrypted', 20_000)
+    await node.getProcess('speaker').waitForLog('"event":"memberlistKeyMismatch"', 20_000)
     await node.waitForPhase('Active')
   })
 
@@ -176,9 +177,9 @@ suite('a starting control-plane speaker', { concurrency: 4 }, () => {
       const node = await subnet.addNode(1)
       const prefix = family === 'IPv4' ? '10.9.9.' : 'fd09::'
       node.startPod({ key: null, address: `${prefix}10` })
-      assert.match(await node.waitForPhase('Blocked', 'keyUnusable'), /secretkey does not exist/)
+      assert.match(await node.waitForPhase('Blocked', 'keyUnusable'), mention('secretkey', 'does not exist'))
       node.writeKey(KEY)
-      assert.match(await node.waitForPhase('Blocked', 'noLocalNetwork'), /on eth0.*Set --address/)
+      assert.match(await node.waitForPhase('Blocked', 'noLocalNetwork'), mention('on eth0', '--address'))
       assert.doesNotMatch(await node.listTables(), /metallb/)
       await node.run(`ip address add ${subnet.formatAssignment(`${prefix}11`)}`)
       await subnet.waitForOwner([node])
@@ -192,17 +193,21 @@ suite('a starting control-plane speaker', { concurrency: 4 }, () => {
     const { metrics, health, proxy, memberlist, bfd } = CONTROL_PLANE_PORTS
     for (const port of [metrics, health, proxy]) await occupyPort(subnet, node, 'tcp', port)
     for (const port of [memberlist, bfd]) await occupyPort(subnet, node, 'udp', port)
+
     node.startPod()
     const speaker = node.getProcess('speaker')
     for (const port of [metrics, proxy, memberlist]) {
-      await speaker.waitForLog(`"msg":"Port ${port}`, 20_000)
+      await speaker.waitForLog(mention(`port ${port}`, 'in use'), 20_000)
       await node.stop('SIGKILL', [`port-${port}`])
     }
+
     const messages = await node.waitForPhase('Active', 'portInUse', 'portInUse')
-    assert.match(messages, /Port 7951\/UDP.*--l2-bfd-port.*\n.*Port 17474\/TCP.*--health-probe-port/)
+    const [bfdMessage = '', healthMessage = ''] = messages.split('\n')
+    assert.match(bfdMessage, mention('7951/UDP', '--l2-bfd-port'))
+    assert.match(healthMessage, mention('17474/TCP', '--health-probe-port'))
     await node.waitForAnswer(node)
     node.assertCleanLog()
-    assert.doesNotMatch(speaker.log, /Helm: speaker\./)
+    assert.doesNotMatch(speaker.log, /speaker\.\w+\.port/, 'no Helm value configures this speaker')
   })
 
   test('joins without being in --peers, and serves as a backend and as the owner', async (t) => {

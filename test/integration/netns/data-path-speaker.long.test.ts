@@ -8,6 +8,7 @@ import assert from 'node:assert/strict'
 import { mkdtempSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { test } from 'node:test'
+import { mention } from '../../framework/mention.ts'
 import type { FailoverFixture } from '../../framework/netns/failover-fixture.ts'
 import type { LoggedProcess } from '../../framework/netns/logged-process.ts'
 import { pollUntil } from '../../framework/netns/poll.ts'
@@ -60,7 +61,7 @@ async function waitForPassedProbes(fixture: FailoverFixture, node: string): Prom
 
 /** Returns the failures that all speakers have logged, as sorted "prober: address through node" strings. */
 function listFailures(fixture: FailoverFixture): string[] {
-  const pattern = /the data path probe of (\S+) port 80 through (\S+) failed/g
+  const pattern = /"event":"dataPathFailed".*"ips":\["([^"]+)"\],"node":"([^"]+)"/g
   const listLogged = (prober: string) =>
     Array.from(fixture.speaker(prober).log.matchAll(pattern), ([, ip, node]) => `${prober}: ${ip} through ${node}`)
   return fixture.nodes.flatMap(listLogged).toSorted()
@@ -75,9 +76,15 @@ test('speakers report a Layer 2 owner that drops forwarded packets, and its reco
 
   await fixture.host('node-1').run(['nft', '-f', '-'], FORWARD_DROP)
   const prober = fixture.speaker('node-2')
-  for (const ip of addresses) await prober.waitForLog(`${ip} port 80 through node-1 failed: timeout`, LOG_TIMEOUT_MS)
+  for (const ip of addresses) {
+    await prober.waitForLog(mention(ip, 'port 80', 'node-1', 'timeout', 'dataPathFailed'), LOG_TIMEOUT_MS)
+  }
+
   await fixture.host('node-1').run(['nft', 'delete', 'table', 'inet', 'firewall'])
-  for (const ip of addresses) await prober.waitForLog(`${ip} port 80 through node-1 no longer fails`, LOG_TIMEOUT_MS)
+  for (const ip of addresses) {
+    await prober.waitForLog(mention(ip, 'port 80', 'node-1', 'dataPathRecovered'), LOG_TIMEOUT_MS)
+  }
+
   assert.deepEqual(
     listFailures(fixture),
     addresses.map((ip) => `node-2: ${ip} through node-1`),
@@ -116,7 +123,7 @@ test('speakers report a BGP node without NAT rules, although its router passes t
 
   await fixture.host('node-1').run(['nft', 'delete', 'table', 'inet', 'kube_proxy'])
   for (const ip of addresses) {
-    await fixture.speaker('node-2').waitForLog(`${ip} port 80 through node-1 failed`, LOG_TIMEOUT_MS)
+    await fixture.speaker('node-2').waitForLog(mention(ip, 'port 80', 'node-1', 'dataPathFailed'), LOG_TIMEOUT_MS)
   }
   assert.deepEqual(
     listFailures(fixture),

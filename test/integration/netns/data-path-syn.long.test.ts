@@ -12,6 +12,7 @@ import { createLog } from '../../../src/lib/log.ts'
 import { parseIp } from '../../../src/net/ip.ts'
 import { reserveSourcePort } from '../../../src/os/source-port-reservation.ts'
 import { buildService } from '../../framework/builders/plan/cluster-state-fixture.ts'
+import { mention } from '../../framework/mention.ts'
 import { buildDataPathNetwork, createProberForServices, NODE_MAC, runIn } from './data-path-fixture.ts'
 
 const FAMILIES = [
@@ -108,7 +109,7 @@ test('reserveSourcePort rejects a port that is in use, and keeps other sockets o
   const source = toIp('192.168.1.2')
   const server = createServer().listen(60_000)
   await once(server, 'listening')
-  assert.throws(() => reserveSourcePort(source, 60_000), /cannot reserve a TCP port/)
+  assert.throws(() => reserveSourcePort(source, 60_000), mention('cannot reserve', 'port'))
   server.close()
   const release = reserveSourcePort(source, 60_001)
   await assert.rejects(once(createServer().listen(60_001), 'listening'), { code: 'EADDRINUSE' })

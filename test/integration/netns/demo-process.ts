@@ -8,6 +8,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after } from 'node:test'
 import type { DemoStep } from '../../../demo/run-steps.ts'
+import { mention } from '../../framework/mention.ts'
 import { pollUntil } from '../../framework/netns/poll.ts'
 import { getRunId } from '../../framework/netns/run-directory.ts'
 
@@ -44,10 +45,10 @@ export class DemoProcess {
     return this.child.exitCode
   }
 
-  async waitForOutput(text: string): Promise<void> {
+  async waitForOutput(expected: string | RegExp): Promise<void> {
     await waitForCondition(
-      `the demo prints "${text}"`,
-      () => this.output.includes(text),
+      `the demo prints "${expected}"`,
+      () => (typeof expected === 'string' ? this.output.includes(expected) : expected.test(this.output)),
       () => this.output,
     )
   }
@@ -126,7 +127,8 @@ export async function assertDemoFailsAtStep<Fixture>(
   const demo = new DemoProcess('demo/demo.ts', ['--break', component])
   assert.equal(await demo.waitForExit(), 1, demo.output)
   assert.match(demo.output, message)
-  assert.ok(demo.output.includes(`The demo failed at the step "${step}".`), demo.output)
+  assert.match(demo.output, mention('demo failed', step))
+
   const at = scenario.findIndex(({ name }) => name === step)
   const outcomes = scenario.map(({ name }, index) => [name, index < at ? 'ok' : index === at ? 'FAILED' : 'skipped'])
   assert.deepEqual(parseStepResults(scenario, demo.output), outcomes)

@@ -5,29 +5,29 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { DEMO_STEPS } from '../../../demo/scenario.ts'
+import { mention } from '../../framework/mention.ts'
 import { assertDemoFailsAtStep, DemoProcess } from './demo-process.ts'
 
 const DISABLED_COMPONENTS: Readonly<{ component: string; step: string; message: RegExp }>[] = [
   {
     component: 'controller',
     step: 'a Service gets an address',
-    message: /whoami was not assigned an address within 20 s\. Check the controller: controller is stopped/,
+    message: mention('whoami', 'not assigned', 'check the controller', 'controller is stopped'),
   },
   {
     component: 'responder',
     step: 'a Service gets an address',
-    message:
-      /The client received no gratuitous ARP for 192\.168\.1\.240 [^]*Check the ARP responder[^]*speaker-node-1 is stopped/,
+    message: mention('no gratuitous ARP', '192.168.1.240', 'ARP responder', 'speaker-node-1 is stopped'),
   },
   {
     component: 'forwarding',
     step: 'a request reaches the Pods',
-    message: /node-\d replies to ARP and reaches every Pod\. Check forwarding .* is not loaded/,
+    message: mention('replies to ARP', 'reaches every Pod', 'check forwarding', 'not loaded'),
   },
   {
     component: 'sessions',
     step: 'BGP sessions are established',
-    message: /router-\d: expected sessions with all nodes, got: node-1 \w+, [^]*Check:/,
+    message: mention('router', 'expected sessions', 'got node-1', 'check'),
   },
 ]
 for (const { component, step, message } of DISABLED_COMPONENTS) {
@@ -38,7 +38,7 @@ for (const { component, step, message } of DISABLED_COMPONENTS) {
 
 test("Ctrl-C stops the demo's routers and removes its files", async () => {
   const demo = new DemoProcess('demo/demo.ts')
-  await demo.waitForOutput('BGP is Established')
+  await demo.waitForOutput(mention('BGP is Established'))
   assert.notDeepEqual(demo.listSandboxPids(), [], 'the demo has running processes')
   demo.child.kill('SIGINT')
   assert.equal(await demo.waitForExit(), 130, demo.output)

@@ -66,6 +66,7 @@ test('the demo passes without root privileges, in a user namespace with BIRD as 
   assertFastFailover(demo.output)
   assert.match(demo.output, /interval=100ms gives this speed/)
   assert.match(demo.output, /router-1: BIRD /)
+  assert.match(demo.output, /router-1: BGP is Established and BFD is Up with node-1, /)
   assert.match(demo.output, /\nAll \d+ steps passed\..*\n.*run: make demo DEMO=--keep\n/)
   demo.assertCleanedUp()
 })

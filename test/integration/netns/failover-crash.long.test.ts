@@ -7,6 +7,7 @@ import '../../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SHUTDOWN_TIMEOUT_MS } from '../../../src/daemon/lifecycle.ts'
+import { mention } from '../../framework/mention.ts'
 import { monotonicMs } from '../../framework/netns/arp-claim-log.ts'
 import { FAST_DETECTOR_FLAG } from '../../framework/netns/failover-fixture.ts'
 import { sleep, suspendProcess } from '../../framework/netns/network-namespace.ts'
@@ -113,7 +114,7 @@ test('a speaker exits when its node gets another address, and regains its addres
   const changedMs = monotonicMs()
   const commands = `address del ${host.config.address}/24 dev eth0\naddress add 192.168.1.33/24 dev eth0`
   await host.run(['ip', '-batch', '-'], commands)
-  await fixture.speaker('node-1').waitForLog(`has changed from ${host.config.address} to 192.168.1.33`)
+  await fixture.speaker('node-1').waitForLog(mention('changed', `${host.config.address} to 192.168.1.33`))
   assert.equal(await fixture.speaker('node-1').waitForExit(), 0)
   await prober.waitForTakeover(owner, changedMs)
   await fixture.start('node-1', { address: '192.168.1.33' })

@@ -3,6 +3,7 @@
 import '../../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { mention } from '../../framework/mention.ts'
 import { monotonicMs } from '../../framework/netns/arp-claim-log.ts'
 import { FAST_DETECTOR_FLAG } from '../../framework/netns/failover-fixture.ts'
 import { sleep } from '../../framework/netns/network-namespace.ts'
@@ -75,8 +76,8 @@ test("another node takes over when the owner's advertised interface becomes a br
   ]
   await host.run(['sh', '-ec', commands.map((command) => `ip ${command}`).join('; ')])
   await prober.waitForTakeover(host.config.mac, changedMs)
-  await fixture.speaker('node-1').waitForLog('eth0 is a port of br0; name br0')
-  await fixture.speaker('node-1').waitForLog('node-1 has no usable interface')
+  await fixture.speaker('node-1').waitForLog(mention('eth0', 'port of br0', 'name br0'))
+  await fixture.speaker('node-1').waitForLog(mention('node-1', 'no usable interface'))
   await sleep(MAX_DUAL_OWNER_MS + 1000)
   await assertSoleOwner(prober, changedMs, MAX_DUAL_OWNER_MS)
 })

@@ -3,6 +3,7 @@
 import '../../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
 import { before, suite, test } from 'node:test'
+import { mention } from '../../framework/mention.ts'
 import { monotonicMs } from '../../framework/netns/arp-claim-log.ts'
 import { getSandboxDirectory } from '../../framework/netns/sandbox.ts'
 import { waitForServiceAddress } from '../../framework/netns/wait-for-service.ts'
@@ -67,14 +68,12 @@ suite("the effect of two Services' health checks on which node announces their a
     const fromMs = monotonicMs()
     await fixture.getSpeaker(owner).waitForLog(NEVER_PASSED_EVENT, FAIL_BOUNDS.latestMs)
     for (const node of others) {
-      await fixture
-        .getSpeaker(node)
-        .waitForLog('health check on port 8080 is failing on this node', FAIL_BOUNDS.latestMs)
+      await fixture.waitForCheckState(node, { port: PORT, state: 'failing', timeoutMs: FAIL_BOUNDS.latestMs })
     }
 
     await Promise.all(fixture.cluster.nodes.map((node) => fixture.startResponder(node, PORT)))
     for (const node of fixture.cluster.nodes) {
-      await fixture.getSpeaker(node).waitForLog('health check on port 8080 is passing', PASS_BOUNDS.latestMs)
+      await fixture.waitForCheckState(node, { port: PORT, state: 'passing', timeoutMs: PASS_BOUNDS.latestMs })
     }
 
     await prober.waitForSoleOwner(owner.config.mac)
@@ -86,7 +85,7 @@ suite("the effect of two Services' health checks on which node announces their a
     )
     const [warning, ...again] = fixture.findLogEvents(owner, NEVER_PASSED_EVENT)
     assert.deepEqual([warning?.['level'], warning?.['service'], again], ['warn', 'default/whoami', []])
-    assert.match(String(warning?.['msg']), /^Port 8080 .* has answered 200 on no node/)
+    assert.match(String(warning?.['msg']), mention('port 8080', '200', 'no node'))
     await prober.stop()
   })
 
@@ -95,7 +94,7 @@ suite("the effect of two Services' health checks on which node announces their a
     assert(owner && next && last)
     const prober = otherProber
     for (const node of fixture.cluster.nodes) {
-      await fixture.getSpeaker(node).waitForLog('health check on port 8081 is passing', PASS_BOUNDS.latestMs)
+      await fixture.waitForCheckState(node, { port: OTHER_PORT, state: 'passing', timeoutMs: PASS_BOUNDS.latestMs })
     }
     await prober.waitForSoleOwner(owner.config.mac)
     const span = { fromMs: 0, toMs: monotonicMs() }
@@ -124,9 +123,7 @@ suite("the effect of two Services' health checks on which node announces their a
     await Promise.all([next, last, owner].map((node) => fixture.stopResponder(node, OTHER_PORT)))
     const stoppedMs = monotonicMs()
     for (const node of [next, last]) {
-      await fixture
-        .getSpeaker(node)
-        .waitForLog('health check on port 8081 is failing on this node', FAIL_BOUNDS.latestMs)
+      await fixture.waitForCheckState(node, { port: OTHER_PORT, state: 'failing', timeoutMs: FAIL_BOUNDS.latestMs })
     }
     await prober.waitForSoleOwner(owner.config.mac)
     await assertNoReplyGap(prober, fromMs)

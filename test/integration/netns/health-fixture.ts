@@ -7,6 +7,7 @@ import assert from 'node:assert/strict'
 import { readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { rankL2Candidates } from '../../../src/plan/l2-election.ts'
+import { mention } from '../../framework/mention.ts'
 import { BASICS_EXAMPLE_DIR, buildDemoFixture, type DemoFixture } from '../../framework/netns/demo-fixture.ts'
 import { LoggedProcess } from '../../framework/netns/logged-process.ts'
 import { applyManifestFile } from '../../framework/netns/manifest-directory.ts'
@@ -18,6 +19,8 @@ const ROOT = join(import.meta.dirname, '../../..')
 const EXAMPLE_SERVICE = join(ROOT, 'examples/basics-health/service.yaml')
 const RESPONDER = join(import.meta.dirname, 'health-responder.ts')
 const READY_TIMEOUT_MS = 20_000
+
+type ExpectedCheckState = Readonly<{ port: number; state: 'passing' | 'failing'; timeoutMs: number }>
 
 export class HealthCheckFixture {
   readonly cluster: DemoFixture
@@ -91,6 +94,11 @@ export class HealthCheckFixture {
     assert(responder)
     responder.signal('SIGKILL')
     await responder.waitForExit()
+  }
+
+  /** Waits until a node's speaker has logged that the health check on a port is in this state. */
+  async waitForCheckState(node: NetnsHost, { port, state, timeoutMs }: ExpectedCheckState): Promise<void> {
+    await this.getSpeaker(node).waitForLog(mention(`port ${port}`, state, 'healthCheck'), timeoutMs)
   }
 
   getSpeaker(node: NetnsHost): LoggedProcess {

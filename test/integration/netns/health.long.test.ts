@@ -33,7 +33,7 @@ test("330 health checks in one namespace neither move another namespace's addres
   const prober = await fixture.startArpProber(ip)
   await prober.waitForSoleOwner(owner.config.mac)
   for (const node of nodes) {
-    await fixture.getSpeaker(node).waitForLog(`health check on port ${PORT} is passing`, FAIL_TIMEOUT_MS)
+    await fixture.waitForCheckState(node, { port: PORT, state: 'passing', timeoutMs: FAIL_TIMEOUT_MS })
   }
 
   const fromMs = monotonicMs()
@@ -45,9 +45,9 @@ test("330 health checks in one namespace neither move another namespace's addres
     'greedy',
     Array.from({ length: RESPONDING + HANGING }, (_, at) => FIRST_PORT + at),
   )
-  const last = `health check on port ${FIRST_PORT + RESPONDING - 1}`
-  await fixture.getSpeaker(owner).waitForLog(`${last} is passing`, SETUP_TIMEOUT_MS)
-  await fixture.getSpeaker(next).waitForLog(`${last} is failing on this node`, SETUP_TIMEOUT_MS)
+  const lastPort = FIRST_PORT + RESPONDING - 1
+  await fixture.waitForCheckState(owner, { port: lastPort, state: 'passing', timeoutMs: SETUP_TIMEOUT_MS })
+  await fixture.waitForCheckState(next, { port: lastPort, state: 'failing', timeoutMs: SETUP_TIMEOUT_MS })
   await prober.flush()
   const claimants = prober.record.listClaimants(ip, { fromMs, toMs: monotonicMs() })
   assert.deepEqual([...claimants], [owner.config.mac], "the healthy Service's address did not move")

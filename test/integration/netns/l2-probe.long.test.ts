@@ -4,6 +4,7 @@ import '../../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { rankL2Candidates } from '../../../src/plan/l2-election.ts'
+import { mention } from '../../framework/mention.ts'
 import { generateServiceAddresses } from '../../framework/netns/failover-manifests.ts'
 import { createSecretDirectory } from './failover-setup.ts'
 import { addHostAddresses, createL2ProbeFixture, LOG_TIMEOUT_MS, listProbeWarnings } from './l2-probe-fixture.ts'
@@ -17,9 +18,10 @@ test("with different gossip keys, ARP/NDP probes attribute a conflict to the oth
     nodes.map((node) => fixture.start(node, { secret: createSecretDirectory(`the secret of ${node}`) })),
   )
   for (const node of nodes) await fixture.speaker(node).waitForLog('"event":"duplicateResponder"', LOG_TIMEOUT_MS)
-  assert.deepEqual(listProbeWarnings(fixture, 'node-1'), [
-    'duplicateResponder 198.18.0.1: Both node-1 and node-2 answer for the address. The speaker on node-2 is in a separate memberlist with a different key. Restart the speakers that have the old key.',
-  ])
+
+  const [warning = '', ...others] = listProbeWarnings(fixture, 'node-1')
+  assert.match(warning, mention('duplicateResponder', '198.18.0.1', 'node-1 and node-2', 'on node-2', 'different key'))
+  assert.deepEqual(others, [])
 })
 
 test('with the gossip port blocked between two speakers, the ARP/NDP probe report names the port to open', async () => {
@@ -28,12 +30,9 @@ test('with the gossip port blocked between two speakers, the ARP/NDP probe repor
   const rule = 'meta l4proto { tcp, udp } th dport { 7946, 7947 } drop'
   const firewall = `table inet cut { chain in { type filter hook input priority 0; ${rule}; }; }`
   for (const node of nodes) await fixture.host(node).run(['nft', '-f', '-'], firewall)
-  await fixture
-    .speaker('node-2')
-    .waitForLog(
-      'node-1 answer for the address. The speaker on node-1 is in a separate memberlist. Open port 7946',
-      LOG_TIMEOUT_MS,
-    )
+
+  const report = mention('speaker on node-1', 'separate memberlist', 'open port 7946', 'duplicateResponder')
+  await fixture.speaker('node-2').waitForLog(report, LOG_TIMEOUT_MS)
 })
 
 test('ARP/NDP probes report a MetalLB speaker that disagrees on ownership, and only note an unknown host beside it', async () => {
@@ -58,15 +57,16 @@ test('ARP/NDP probes report a MetalLB speaker that disagrees on ownership, and o
   await Promise.all(nodes.map((node) => fixture.start(node)))
 
   const proberNode = rankL2Candidates({ candidates: nodes, ads: [], ip: unresponsive })[0] ?? ''
-  await fixture.speaker(proberNode).waitForLog(`${unresponsive}: Node node-3 should answer`, LOG_TIMEOUT_MS)
-  await fixture
-    .speaker('node-2')
-    .waitForLog(`${duplicated}: Both node-1 and node-3 answer for the address. MetalLB's speaker`, LOG_TIMEOUT_MS)
-  await fixture.speaker('node-2').waitForLog(`${fixture.getMac('visitor')}) answered for ${ipv6}`, LOG_TIMEOUT_MS)
+  const missingReply = mention(unresponsive, 'node-3 should answer', 'addressUnresponsive')
+  const duplicateReply = mention(duplicated, 'node-1 and node-3', "MetalLB's speaker", 'duplicateResponder')
+  const unknownHost = mention(fixture.getMac('visitor'), ipv6, 'unidentifiedResponder')
+  await fixture.speaker(proberNode).waitForLog(missingReply, LOG_TIMEOUT_MS)
+  await fixture.speaker('node-2').waitForLog(duplicateReply, LOG_TIMEOUT_MS)
+  await fixture.speaker('node-2').waitForLog(unknownHost, LOG_TIMEOUT_MS)
 
   const others = nodes
     .flatMap((node) => listProbeWarnings(fixture, node))
-    .filter((line) => line.includes(` ${agreed}:`) || line.includes(ipv6))
+    .filter((line) => mention(agreed).test(line) || line.includes(ipv6))
   assert.deepEqual(others, [])
 })
 
@@ -76,5 +76,6 @@ test('NDP probes report an IPv6 address conflict', async () => {
   await addHostAddresses(fixture, 'visitor', [ip])
   await fixture.startAll()
   const [, prober = ''] = rankL2Candidates({ candidates: nodes, ads: [], ip })
-  await fixture.speaker(prober).waitForLog(`${ip}: Host ${fixture.getMac('visitor')} answers`, LOG_TIMEOUT_MS)
+  const conflict = mention(ip, `host ${fixture.getMac('visitor')}`, 'addressConflict')
+  await fixture.speaker(prober).waitForLog(conflict, LOG_TIMEOUT_MS)
 })

@@ -26,6 +26,7 @@ import {
   getNodeAddress,
   listNftObjects,
   NODES,
+  RESTORE_WARNING,
   routeServicesToNode,
   runIpBatch,
   SERVICE_IPS,
@@ -338,7 +339,7 @@ test('the nftables agent restores flushed buckets, and `nft` can reload their li
   await applyNftScript('pod-1', 'flush ruleset')
   await applyNftScript('node-1', 'flush map ip metallb to_owner')
   await waitForCondition('the buckets are back', async () => (await listElements('node-1')) === before)
-  assert.doesNotMatch(agents[1].process.log, /writing them again/)
+  assert.doesNotMatch(agents[1].process.log, RESTORE_WARNING)
 })
 
 test('the open circuit breaker spares new flows and those that have not moved', async (t) => {

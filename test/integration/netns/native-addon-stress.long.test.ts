@@ -11,6 +11,7 @@ import { afterEach, test } from 'node:test'
 import { BROADCAST_MAC, buildGratuitousArp, encodeArpFrame } from '../../../src/l2/arp.ts'
 import { startLinkMonitor } from '../../../src/os/link-monitor.ts'
 import { startNeighborFastPath } from '../../../src/os/neighbor-fast-path.ts'
+import { mention } from '../../framework/mention.ts'
 import {
   buildNativeTestTool,
   createVethPairWithoutIpv6,
@@ -100,7 +101,8 @@ test("the speaker's network interface list reports EMFILE once and catches up wh
 
   for (const descriptor of opened.splice(0)) closeSync(descriptor)
   await waitUntil(() => isUp() === false, 'near to be reported down')
-  assert.deepEqual(errors, ['cannot list the network interfaces: system error EMFILE'])
+  assert.equal(errors.length, 1)
+  assert.match(errors.join(), mention('cannot list', 'EMFILE'))
 })
 
 test("the speaker's network interface list stays correct after a netlink queue overflow", async () => {
@@ -154,10 +156,9 @@ test('attaching and detaching interfaces during an ARP flood leaks no file descr
 
   for (let i = 0; i < 200; i++) {
     fastPath.detach({ protocol: 'arp', index: near().index })
-    assert.throws(
-      () => fastPath.attach('arp', { ...near(), index: 99_999, name: 'none' }),
-      /there is no such interface/,
-    )
+    assert.throws(() => fastPath.attach('arp', { ...near(), index: 99_999, name: 'none' }), {
+      kind: { code: 'noLink' },
+    })
     fastPath.attach('arp', near())
     assert.throws(() => fastPath.attach('arp', near()))
     for (const claimed of ['198.51.100.2', CLAIMED_IP]) {

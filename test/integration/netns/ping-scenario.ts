@@ -10,6 +10,7 @@ import {
   buildMetallbObject,
   buildPoolObject,
 } from '../../framework/builders/model/kube-objects.ts'
+import { mention } from '../../framework/mention.ts'
 import { LoggedProcess } from '../../framework/netns/logged-process.ts'
 import { run } from '../../framework/netns/run-command.ts'
 import { getSandboxDirectory } from '../../framework/netns/sandbox.ts'
@@ -230,7 +231,7 @@ export async function runPingScenario(t: TestContext, binary: string): Promise<v
 
   await t.test('ping is off beside an eBPF data plane, and returns when its interface disappears', async () => {
     await runIpBatch(NODE, ['link add cilium_host type bridge'])
-    await speaker.waitForLog('answers no ping for Service addresses, because Cilium', TIMEOUT_MS)
+    await speaker.waitForLog(mention('no ping', 'Cilium'), TIMEOUT_MS)
     await waitForEmptyTable()
     await runIpBatch(NODE, ['link delete cilium_host'])
     await waitForReply(CLIENT)

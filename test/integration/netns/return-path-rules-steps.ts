@@ -7,6 +7,7 @@ import assert from 'node:assert/strict'
 import { connect, createServer } from 'node:net'
 import type { TestContext } from 'node:test'
 import { listPingEntries } from '../../../src/features/ping/speaker/nftables-entries.ts'
+import { mention } from '../../framework/mention.ts'
 import { run } from '../../framework/netns/run-command.ts'
 import {
   applyNftScript,
@@ -141,7 +142,7 @@ export async function testRules(t: TestContext, agents: Agents, setups: readonly
   await testRemoval(t, agents)
   for (const { name, mask } of BAD_MASKS) {
     await t.test(`--mark-mask rejects ${name}`, () =>
-      assert.rejects(run([agents.binary, `--mark-mask=${mask}`]), /out of range.*six bits/s),
+      assert.rejects(run([agents.binary, `--mark-mask=${mask}`]), mention('out of range', 'six bits')),
     )
   }
 }

@@ -9,6 +9,7 @@ import { connect, type Socket } from 'node:net'
 import { join } from 'node:path'
 import type { TestContext } from 'node:test'
 import { buildCoreObject, buildL2Advertisement, buildPoolObject } from '../../framework/builders/model/kube-objects.ts'
+import { mention } from '../../framework/mention.ts'
 import type { LoggedProcess } from '../../framework/netns/logged-process.ts'
 import { run } from '../../framework/netns/run-command.ts'
 import { getSandboxDirectory } from '../../framework/netns/sandbox.ts'
@@ -88,9 +89,9 @@ async function startSpeaker(node: number, agentSocket: string): Promise<void> {
   await getSpeaker(node).waitForLog('"msg":"ready"', 2 * TIMEOUT_MS)
 }
 
-/** Waits until a speaker has logged each gateway's address, followed by `text`. */
-async function waitForGateways(node: number, text: string): Promise<void> {
-  for (const gateway of GATEWAYS) await getSpeaker(node).waitForLog(` ${gateway} ${text}`, TIMEOUT_MS)
+/** Waits until a speaker has logged a line for each gateway that mentions its address, followed by `facts`. */
+async function waitForGateways(node: number, ...facts: readonly string[]): Promise<void> {
+  for (const gateway of GATEWAYS) await getSpeaker(node).waitForLog(mention(gateway, ...facts), TIMEOUT_MS)
 }
 
 async function waitForOwner(node: number): Promise<void> {
@@ -168,7 +169,7 @@ export async function runReturnPathScenario(t: TestContext, options: ScenarioOpt
   t.after(() => destroySockets(sockets))
 
   await t.test('clients behind the gateway connect, and the node uses policy routing only where it must', async () => {
-    await waitForGateways(1, 'answers on dmz')
+    await waitForGateways(1, 'on dmz', 'gatewayReachable')
     sockets = await openConnections()
     assert.deepEqual([await hasRule('-4'), await hasRule('-6')], [!isAddressed || isStrict, !isAddressed])
   })
@@ -176,7 +177,7 @@ export async function runReturnPathScenario(t: TestContext, options: ScenarioOpt
   await t.test(
     'a probe comes from an address of the node, or else from the announcing node and its Service address',
     async () => {
-      if (isAddressed) await waitForGateways(2, 'answers on dmz')
+      if (isAddressed) await waitForGateways(2, 'on dmz', 'gatewayReachable')
       const listExpected = (node: number) =>
         (isAddressed ? [`192.0.2.1${node}`, `fe80::ff:fe00:800${node}`] : SERVICE_IPS).map(
           (ip) => `${getMac(node)} ${ip}`,
@@ -208,10 +209,10 @@ export async function runReturnPathScenario(t: TestContext, options: ScenarioOpt
       return targets.every((target) => ruleset.includes(`: ${target} `))
     })
     writeManifests({ pods: [1, 2], drained: 1 })
-    await getSpeaker(1).waitForLog('is drained', TIMEOUT_MS)
+    await getSpeaker(1).waitForLog(mention('is drained'), TIMEOUT_MS)
     await waitForOwner(2)
     assert.equal(await countBrokenConnections(sockets), 0)
-    await waitForGateways(2, 'answers on dmz')
+    await waitForGateways(2, 'on dmz', 'gatewayReachable')
     destroySockets(await openConnections())
   })
 
@@ -245,11 +246,11 @@ export async function runReturnPathScenario(t: TestContext, options: ScenarioOpt
           'router',
           'table bridge silence { chain input { type filter hook input priority 0; iifname { dmz1, dmz2 } drop; }; }',
         )
-        await waitForGateways(2, 'of pool dmz does not answer')
+        await waitForGateways(2, 'pool dmz', 'gatewayUnreachable')
         await waitForCondition('redirection is off', async () => !/192\.0\.2\.1\b/.test(await listRedirection()))
         await runIpBatch('router', ['link set dmz address 02:00:00:00:80:fd'])
         await applyNftScript('router', 'delete table bridge silence')
-        await waitForGateways(2, 'answers on dmz from 02:00:00:00:80:fd')
+        await waitForGateways(2, 'on dmz', '02:00:00:00:80:fd', 'gatewayReachable')
         if (isAddressed) await runIpBatch('node-2', ['neighbor flush dev dmz']) // The kernel would take half a minute.
         destroySockets(await openConnections())
       },

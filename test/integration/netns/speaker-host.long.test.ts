@@ -8,6 +8,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { buildBundle } from '../../../tools/build/bundle.ts'
 import { ResourceCgroup } from '../../framework/apiserver/cgroup-limits.ts'
 import { createScratchDirectory } from '../../framework/apiserver/scratch-directory.ts'
+import { mention } from '../../framework/mention.ts'
 import { createFailoverFixture, startArpProber } from './failover-setup.ts'
 
 const dist = createScratchDirectory('dist')
@@ -23,7 +24,7 @@ test('a speaker announces while another process uses its BFD mesh and metrics po
   await fixture.startAll({ flags: ['--port=7472'] })
   const prober = await startArpProber(fixture, fixture.findAddressesByRanking(['node-1'], 3))
   await prober.waitForSoleOwner(fixture.getMac('node-1'))
-  const conflicts = fixture.speaker('node-1').log.matchAll(/"msg":"Port (\S+) .*"code":"hostPortInUse"/g)
+  const conflicts = fixture.speaker('node-1').log.matchAll(/(\d+\/(?:TCP|UDP)).*"code":"hostPortInUse"/g)
   assert.deepEqual(
     Array.from(conflicts, ([, port]) => port),
     ['7472/TCP', '7947/UDP'],
@@ -38,7 +39,7 @@ test('a speaker with a CPU limit of 25m keeps its addresses, and logs only JSON'
     exposeCgroups: true,
     flags: ['--port=7472'],
   })
-  assert.match(throttled.log, /the CPU limit is 25m/)
+  assert.match(throttled.log, mention('CPU limit', '25m'))
   const prober = await startArpProber(fixture, fixture.findAddressesByRanking(['node-1'], 3))
   await prober.waitForSoleOwner(fixture.getMac('node-1'))
   const logStart = fixture.speaker('node-2').log.length
