@@ -7,7 +7,6 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { OperationalError } from '../../../src/lib/errors.ts'
 import type { ObjectSource } from '../../../src/lib/kube-object.ts'
 import { createLog } from '../../../src/lib/log.ts'
 import { createDirectoryStore } from '../../../src/manifests/store/directory-store.ts'
@@ -117,11 +116,13 @@ test(`the manifest directory store loses and duplicates no write when the contro
   DirectoryFixture.run(async (fixture) => {
     const written = new Map<string, number>()
     let counted = 0
+
     for (let run = 1; run <= KILL_COUNT; run++) {
       // Each run uses higher sequence numbers and starts at another Service, because some runs last only a few writes.
       const { child, getOutput } = await fixture.spawn(String(run * 1_000_001), String(SERVICE_COUNT))
       await sleep(Math.random() * 30)
       await fixture.kill(child)
+
       const confirmed = [...getOutput().matchAll(/^(svc-\d+) (\d+)$/gm)]
       const sequenceNumbers = await readSequenceNumbers(fixture)
       for (const [, name = '', sequence] of confirmed) written.set(name, Number(sequence))
@@ -131,12 +132,14 @@ test(`the manifest directory store loses and duplicates no write when the contro
           `write ${sequence} of ${name} was lost; the file has ${sequenceNumbers.get(name)}`,
         )
       }
+
       // Each confirmed status write is followed by an event. The last event may be missing.
       const events = (await sumEventCounts(fixture)) - counted
       assert(events <= confirmed.length + 1, `${confirmed.length} events became ${events}`)
       assert(events >= confirmed.length - 1, `${confirmed.length} events became ${events}`)
       counted += events
     }
+
     const recorder = await fixture.start()
     const sequenceNumbers = await readSequenceNumbers(fixture)
     assert(sequenceNumbers.size >= SERVICE_COUNT / 2, `only ${sequenceNumbers.size} Services were ever written`)
@@ -154,11 +157,8 @@ test(`the manifest directory store loses and duplicates no write when the contro
 test('the manifest directory store rejects a second controller and names the process that holds the lock', () =>
   DirectoryFixture.run(async (fixture) => {
     const { child } = await fixture.spawn()
-    const expected = new RegExp(`another controller, process ${child.pid}, already writes to `)
-    await assert.rejects(
-      fixture.start(),
-      (thrown) => thrown instanceof OperationalError && expected.test(thrown.message),
-    )
+    await assert.rejects(fixture.start(), { kind: { code: 'locked', path: fixture.path('.status'), pid: child.pid } })
+
     await fixture.kill(child)
     await fixture.start()
   }))

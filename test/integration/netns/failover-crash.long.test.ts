@@ -7,6 +7,7 @@ import '../../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SHUTDOWN_TIMEOUT_MS } from '../../../src/daemon/lifecycle.ts'
+import { mention } from '../../framework/mention.ts'
 import { monotonicMs } from '../../framework/netns/arp-claim-log.ts'
 import { FAST_DETECTOR_FLAG } from '../../framework/netns/failover-fixture.ts'
 import { sleep, suspendProcess } from '../../framework/netns/network-namespace.ts'
@@ -63,6 +64,7 @@ test('with --l2-failback=manual, a speaker that was replaced while it was suspen
   const prober = await startArpProber(fixture, fixture.addresses.slice(0, 3))
   const owner = fixture.getMac('node-1')
   await prober.waitForSoleOwner(owner)
+
   await suspendProcess(fixture.speaker('node-1').pid)
   // As in a larger cluster, other packets queue up between the suspect and the dead message, so they are read apart.
   const port = `/dev/udp/${fixture.host('node-1').config.address}/7946`
@@ -71,10 +73,12 @@ test('with --l2-failback=manual, a speaker that was replaced while it was suspen
     prober.waitForTakeover(owner, monotonicMs()),
     fixture.host('node-2').run(['bash', '-c', sendPackets]),
   ])
+
   const fromMs = monotonicMs()
   fixture.speaker('node-1').signal('SIGCONT')
   await sleep(3000)
   await prober.flush()
+
   for (const ip of prober.ips) assert.ok(!prober.record.listClaims(ip, fromMs).some(({ mac }) => mac === owner), ip)
 })
 
@@ -110,7 +114,7 @@ test('a speaker exits when its node gets another address, and regains its addres
   const changedMs = monotonicMs()
   const commands = `address del ${host.config.address}/24 dev eth0\naddress add 192.168.1.33/24 dev eth0`
   await host.run(['ip', '-batch', '-'], commands)
-  await fixture.speaker('node-1').waitForLog(`has changed from ${host.config.address} to 192.168.1.33`)
+  await fixture.speaker('node-1').waitForLog(mention('changed', `${host.config.address} to 192.168.1.33`))
   assert.equal(await fixture.speaker('node-1').waitForExit(), 0)
   await prober.waitForTakeover(owner, changedMs)
   await fixture.start('node-1', { address: '192.168.1.33' })

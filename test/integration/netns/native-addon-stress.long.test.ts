@@ -11,6 +11,7 @@ import { afterEach, test } from 'node:test'
 import { BROADCAST_MAC, buildGratuitousArp, encodeArpFrame } from '../../../src/l2/arp.ts'
 import { startLinkMonitor } from '../../../src/os/link-monitor.ts'
 import { startNeighborFastPath } from '../../../src/os/neighbor-fast-path.ts'
+import { mention } from '../../framework/mention.ts'
 import {
   buildNativeTestTool,
   createVethPairWithoutIpv6,
@@ -83,6 +84,8 @@ test("the speaker's network interface list reports EMFILE once and catches up wh
     runIp('link', 'del', 'near')
   })
   const isUp = () => links.list().find(({ name }) => name === 'near')?.up
+
+  // The link goes down while this process can open no file descriptor.
   execFileSync('prlimit', ['--pid', String(process.pid), '--nofile=256:'])
   const opened: number[] = []
   cleanUps.push(() => opened.splice(0).map((descriptor) => closeSync(descriptor)))
@@ -92,11 +95,14 @@ test("the speaker's network interface list reports EMFILE once and catches up wh
     for (;;) opened.push(openSync('/dev/null', 'r'))
   }
   assert.throws(exhaustDescriptors, /EMFILE/)
+
   await waitUntil(() => errors.length > 0, 'the error')
   assert.equal(isUp(), true)
+
   for (const descriptor of opened.splice(0)) closeSync(descriptor)
   await waitUntil(() => isUp() === false, 'near to be reported down')
-  assert.deepEqual(errors, ['cannot list the network interfaces: system error EMFILE'])
+  assert.equal(errors.length, 1)
+  assert.match(errors.join(), mention('cannot list', 'EMFILE'))
 })
 
 test("the speaker's network interface list stays correct after a netlink queue overflow", async () => {
@@ -147,12 +153,12 @@ test('attaching and detaching interfaces during an ARP flood leaks no file descr
   startFlood()
   await waitUntil(() => (fastPath.counters().addresses[0]?.replies ?? 0) > 1000, 'the flood')
   const before = countDescriptors()
+
   for (let i = 0; i < 200; i++) {
     fastPath.detach({ protocol: 'arp', index: near().index })
-    assert.throws(
-      () => fastPath.attach('arp', { ...near(), index: 99_999, name: 'none' }),
-      /there is no such interface/,
-    )
+    assert.throws(() => fastPath.attach('arp', { ...near(), index: 99_999, name: 'none' }), {
+      kind: { code: 'noLink' },
+    })
     fastPath.attach('arp', near())
     assert.throws(() => fastPath.attach('arp', near()))
     for (const claimed of ['198.51.100.2', CLAIMED_IP]) {
@@ -160,6 +166,7 @@ test('attaching and detaching interfaces during an ARP flood leaks no file descr
     }
     if (i % 20 === 0) await waitUntil(() => countDescriptors() === before, 'detached sockets to be closed')
   }
+
   await waitUntil(() => countDescriptors() === before, 'the last socket to be closed')
   const replies = fastPath.counters().addresses[0]?.replies ?? 0
   await waitUntil(() => (fastPath.counters().addresses[0]?.replies ?? 0) > replies, 'replies to resume')
@@ -170,6 +177,7 @@ test('the native ARP/NDP responder thread reports a process pause even when its 
   const tap = await openTap()
   let suspended = 0
   fastPath.listen({ onSuspended: () => suspended++, onConflict: () => undefined })
+
   // The main thread blocks for 7 s, during which about 70 conflicts are queued. Then the process is suspended.
   const claim = Buffer.from(encodeArpFrame(buildGratuitousArp('reply', CLAIMED_IP_NUMBER, HOST_MAC))).toString('hex')
   const script = `import { spawn } from 'node:child_process'
@@ -180,8 +188,10 @@ test('the native ARP/NDP responder thread reports a process pause even when its 
     setTimeout(() => { tap.kill(); process.exit() }, 7800)`
   const other = spawn(process.execPath, ['--input-type=module', '-e', script], { stdio: 'ignore' })
   cleanUps.push(() => other.kill('SIGKILL'))
+
   blockThread(8)
   await waitUntil(() => suspended > 0, 'the report of the pause')
+
   tap.drainFrames()
   fastPath.confirm()
   tap.send(REQUEST)

@@ -375,7 +375,11 @@ test("ReturnPath replans with policy routing when the agent reports that the gat
   assert.deepEqual([feature.listGateways()[0]?.method, replanCount], ['Duplicate', 0])
   loseDup('ipv4')
   assert.deepEqual([feature.listGateways()[0]?.method, replanCount], ['PolicyRouting', 1])
-  assert.match(infos.at(-1) ?? '', /; selected policy routing for replies$/, 'it must not claim that the rules exist')
+  assert.equal(
+    infos.at(-1),
+    `gateway ${GATEWAY} answers on eth1 from ${ROUTER_MAC}; selected policy routing for replies`,
+    'it must not claim that the rules exist',
+  )
 })
 
 test('ReturnPath passes the result of each gateway in a network of the node to the election', async () => {
