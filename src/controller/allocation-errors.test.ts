@@ -122,6 +122,7 @@ for (const code of ALLOCATION_ERROR_CODES) {
     const conditionMessage = condition?.message ?? ''
     const warnings = api.eventWrites.filter(({ type, object }) => type === 'Warning' && object.name === 'web')
     assert.equal(warnings.filter(({ message }) => message.includes(conditionMessage)).length, 1)
+    if (code === 'noPools') assert.equal(conditionMessage, 'No IPAddressPool is configured. Create one.')
     if (code === 'sharingKeyMismatch') {
       assert.match(lines.join(), /under the key <redacted>, not <redacted>/)
       assert.match(new Scrubber().scrubText(conditionMessage), /key "<sharing-key-1>", not "<sharing-key-2>"/)

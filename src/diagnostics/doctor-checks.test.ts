@@ -197,7 +197,13 @@ const CASES: readonly Case[] = [
     name: 'reports that the API server cannot call the webhooks',
     objects: HEALTHY,
     fields: { webhookError: { value: 'connection refused' } },
-    expected: [['webhookUnreachable', '', /"connection refused"\. Let the API server reach port 9443 .* caBundle /]],
+    expected: [
+      [
+        'webhookUnreachable',
+        '',
+        /^The API server .*"connection refused"\. Let the API server reach port 9443 .* caBundle .*\.$/,
+      ],
+    ],
   },
   {
     name: 'reports an admission policy that does not apply to the controller',
@@ -329,7 +335,7 @@ test('doctor recommends a CRD update and marks the ARP/NDP probe check as unknow
     findings.map(({ code }) => code),
     ['crdOutdated'],
   )
-  assert.match(findings[0]?.message ?? '', /Update the CRDs/)
+  assert.match(findings[0]?.message ?? '', /^The ConfigurationState CRD .* spec\.gateways\. Update the CRDs, .*\.$/)
   assert.match(listUnknownReasons(checks).join(), /CRD is outdated/)
 })
 

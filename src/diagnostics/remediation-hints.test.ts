@@ -2,9 +2,25 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { buildNotAnnouncedRemediation } from './remediation-hints.ts'
 import { describeContainerFailure } from './rollout.ts'
 import { checkNodeStatus } from './status-findings.ts'
 import type { NodeStatusRow } from './status-response.ts'
+
+const HINT_CASES = [
+  {
+    reason: 'noMatchingAdvertisement',
+    hint: 'Create an L2Advertisement or a BGPAdvertisement for the pool, or correct the selectors of an existing one or the labels that they select.',
+  },
+  { reason: 'announceFailed', hint: 'Correct spec.interfaces of the L2Advertisement.' },
+  { reason: 'noEndpoints', hint: "Check that the Service's Pods are ready, and that its spec.selector matches them." },
+  { reason: 'nodeLabeledExcludeBalancers', hint: 'Remove the label from the nodes that should receive traffic.' },
+] as const
+for (const { reason, hint } of HINT_CASES) {
+  test(`buildNotAnnouncedRemediation appends the advice for ${reason}`, () => {
+    assert.equal(buildNotAnnouncedRemediation({ reason, message: 'The cause.' }).message, `The cause. ${hint}`)
+  })
+}
 
 const NODE: NodeStatusRow = {
   name: 'node-1',

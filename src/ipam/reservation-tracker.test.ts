@@ -229,12 +229,12 @@ const MOVE_CASES: readonly Readonly<{ name: string; services: readonly Service[]
   {
     name: 'the IP families differ',
     services: [buildSource(), buildTarget({ ...IPV6_ONLY, ...withIngressIps('2001:db8::5') })],
-    error: /Add IPv4 to spec.ipFamilies/,
+    error: /\. 192\.0\.2\.1 of AddressReservation door is IPv4\. Add IPv4 to spec\.ipFamilies of the Service\.$/,
   },
   {
     name: 'the target requests another address',
     services: [buildSource(), buildTarget(withMetallbAnnotations({ loadBalancerIPs: '192.0.2.5' }))],
-    error: /requests 192.0.2.5, .* Remove that request/,
+    error: /\. The Service requests 192.0.2.5, .* Remove that request\.$/,
   },
   {
     name: 'the target Service does not exist',

@@ -56,6 +56,23 @@ function runSteps(steps: readonly (readonly Change[])[], isFrozen?: (service: Se
   })
 }
 
+test('the warning about a duplicate address names the other Service', () => {
+  const web = buildService('web', withIngressIps(A))
+  const allocator = new Allocator(new Map([[web.key, { service: web, readable: true, lastEvents: null }]]))
+  allocator.configure({ pools: [buildLanPool()], pendingPools: [] }, '')
+  allocator.onServiceChanged(web.key)
+  Array.from(allocator.reconcile())
+
+  allocator.onForeignService(buildForeignService('ngf', A))
+  Array.from(allocator.reconcile())
+
+  const warning = [...allocator.reportConflicts()].find((item) => item?.key === web.key)
+  assert.equal(
+    warning?.event.message,
+    `Traffic of this Service may go elsewhere, because default/ngf has ${A} in its status, too. Give one of the two another address.`,
+  )
+})
+
 const SHARES = withMetallbAnnotations({ 'allow-shared-ip': 'k' })
 /** Scenarios: the test title, then each step with its expected output. */
 const SCENARIOS: readonly Readonly<{ name: string; steps: (readonly [readonly Change[], readonly string[]])[] }>[] = [

@@ -276,7 +276,12 @@ const SKIP_CASES: Readonly<{ name: string; testCase: Case; reason: SkipReason; m
     reason: 'noLocalEndpoints',
     message: /Local/,
   },
-  { name: 'without endpoints', testCase: { endpoints: [] }, reason: 'noEndpoints', message: /no ready endpoint/ },
+  {
+    name: 'without endpoints',
+    testCase: { endpoints: [] },
+    reason: 'noEndpoints',
+    message: /has no ready endpoint\.$/,
+  },
   {
     name: 'whose endpoints cannot serve',
     testCase: { endpoints: [unready] },

@@ -52,7 +52,7 @@ const REASON_CASES: Readonly<{
     spec: { nodes: NODES },
     fields: {},
     endpoints: ON_A,
-    expected: /^noMatchingAdvertisement: No L2Advertisement or BGPAdvertisement/,
+    expected: /^noMatchingAdvertisement: No L2Advertisement or BGPAdvertisement .* at least one Node\.$/,
   },
   {
     name: 'reports a cluster without Nodes',
@@ -87,7 +87,7 @@ const REASON_CASES: Readonly<{
     spec: { nodes: [buildNode('a', { excluded: true })], l2: [buildL2Advertisement(['a'])] },
     fields: {},
     endpoints: ON_A,
-    expected: /^nodeLabeledExcludeBalancers: No node may announce default\/web: a carries the label/,
+    expected: /^nodeLabeledExcludeBalancers: No node may announce default\/web: a carries the label \S+-balancers\.$/,
   },
   {
     name: 'returns null if a node announces on Layer 2',

@@ -427,7 +427,7 @@ for (const { flag, path, secure } of OPTIONAL_PORTS) {
     const clock = new SimClock()
     const { close, lines, portConflicts } = await startServers({ component: 'speaker', clock, flags: { [flag]: port } })
     t.after(close)
-    assert.match(portConflicts().join(), new RegExp(`^Port ${port}/TCP .* is in use .* --${flag}\\b`))
+    assert.match(portConflicts().join(), new RegExp(`^Port ${port}/TCP .* is in use .* --${flag}\\b.*\\.$`))
     assert.equal(lines.filter((line) => line.includes('"code":"hostPortInUse"')).length, 1)
     await once(other.close(), 'close')
     await clock.advance(5000)

@@ -187,7 +187,10 @@ test('doctor --bundle lists what a viewer may not read, and works without a cont
   context.cluster.api.fail({ resource: 'bgppeers' }, 'forbidden')
   context.cluster.api.fail({ resource: 'events' }, 'forbidden')
   const files = await runBundle(context)
-  assert.match(files.get('README.txt') ?? '', /Not included:.*events: forbidden: missing permission to list events/s)
+  assert.match(
+    files.get('README.txt') ?? '',
+    /Not included:.*events: forbidden: missing permission to list events[^.\n]*$/ms,
+  )
   assert.match(context.stderr, /not in the bundle: bgppeers: forbidden/)
   assert(!files.has('objects/events.json'))
   assert.match(files.get('objects/bgppeers.json') ?? '', /"name":"tor"/)

@@ -165,7 +165,8 @@ const COMMAND_CASES: readonly CommandCase[] = [
   {
     name: 'passes within the limit',
     status: 0,
-    output: /announced by n2\nnode n1 undrained\nnode n3: 900 connections, 3 failed, longest gap 40 ms\npassed/,
+    output:
+      /announced by n2\nnode n1 undrained\nnode n3: 900 connections, 3 failed, longest gap 40 ms\npassed: the longest gap is within the limit of 1000 ms$/m,
     drains: true,
   },
   {

@@ -165,13 +165,13 @@ const ERROR_CASES: readonly Readonly<{
     name: 'the target does not exist',
     names: { source: 'old', target: 'edge/new' },
     status: 2,
-    stderr: /Service edge\/new does not exist/,
+    stderr: /^error: Service edge\/new does not exist\. Did you mean default\/new\? /,
   },
   {
     name: 'the source does not exist',
     names: { source: 'gone', target: 'new' },
     status: 2,
-    stderr: /default\/gone does not exist, and no address is retained/,
+    stderr: /^error: Service default\/gone does not exist, and no address is retained or reserved for it\n$/,
   },
   {
     name: 'the source has no address',
@@ -185,7 +185,12 @@ const ERROR_CASES: readonly Readonly<{
     status: 2,
     stderr: /name two Services/,
   },
-  { name: 'a name is invalid', names: { source: 'd/-A', target: 'new' }, status: 2, stderr: /invalid name/ },
+  {
+    name: 'a name is invalid',
+    names: { source: 'd/-A', target: 'new' },
+    status: 2,
+    stderr: /^error: invalid name "d\/-A": expected NAME, NAMESPACE\/NAME or service\/NAME$/m,
+  },
 ]
 for (const { name, prepare, options, names, status, stderr } of ERROR_CASES) {
   test(`move writes nothing if ${name}`, async () => {
@@ -285,7 +290,7 @@ test("a repeated move does not move the source's new address if the first one ha
   fixture.completeMove()
   fixture.cluster.stopLeader()
   assert.equal(await fixture.move(), 0)
-  assert.match(fixture.stdout, /^192.0.2.1 already moved from default\/old to default\/new/)
+  assert.match(fixture.stdout, /^192.0.2.1 already moved from default\/old to default\/new .*; nothing to do\n$/)
   assert.equal(fixture.api.writes.length, 1)
 })
 
@@ -311,6 +316,7 @@ test('move --cancel deletes the reservation that the move created, without a lea
   await fixture.interruptMove()
   fixture.cluster.stopLeader()
   for (const dryRun of ['client', 'server'] as const) assert.equal(await fixture.move({ cancel: true, dryRun }), 0)
+  assert.equal(fixture.stdout, 'the move from default/old to default/new would be cancelled (dry run)\n')
   assert.notEqual(fixture.reservation, undefined)
   assert.equal(await fixture.move({ cancel: true }), 0)
   assert.deepEqual(
@@ -348,7 +354,8 @@ const TOO_LATE_CASES = [
     name: 'the move is complete',
     source: THIRD,
     target: ADDRESS,
-    stderr: /already moved .*\nTo move the address back/,
+    stderr:
+      /^error: the move cannot be cancelled, .* already moved the address to default\/new\nTo move the address back/,
   },
 ]
 for (const { name, source, target, stderr } of TOO_LATE_CASES) {

@@ -231,3 +231,28 @@ test('renderClusterStatus moves the leader to a second line if the headline is t
   const output = JSON.stringify(renderClusterStatus(response, { width: 80, paint: (_, text) => text }))
   assert.match(output, /, 2026-12-21 12:00:00 UTC\\nleader \S+7pbpz\\n/)
 })
+
+test('renderClusterStatus says that the configuration is in use despite an error that blocks nothing', () => {
+  const finding = {
+    code: 'unknownBfdProfile',
+    severity: 'error',
+    message: 'x',
+    fix: '',
+    group: 'configuration',
+  } as const
+
+  const { text } = renderClusterStatus(
+    { ...HEALTHY_STATUS, findings: [finding] },
+    { width: 80, paint: (_, one) => one },
+  )
+
+  assert.match(text, /^CONFIGURATION +in use, with 1 error$/m)
+})
+
+test('renderClusterStatus counts the results of the ARP/NDP probes', () => {
+  const l2Probe = { ok: 2, failed: 1, pending: 0, unverified: 0, warnings: [] }
+
+  const { text } = renderClusterStatus({ ...HEALTHY_STATUS, l2Probe }, { width: 80, paint: (_, one) => one })
+
+  assert.match(text, /^LAYER 2 +2 verified by ARP\/NDP, 1 failed$/m)
+})

@@ -10,10 +10,11 @@ import {
   buildNodeObject,
   buildPoolObject,
 } from '../../../test/framework/builders/model/kube-objects.ts'
+import { explainServiceReturnPath } from '../../features/return-path/status.ts'
 import { CRD_OUTDATED_CONDITION } from '../../lib/kube-object.ts'
 import { parseConfigurationState } from '../../model/configuration-state.ts'
 import { explain } from './explain.ts'
-import { buildDoctorResponse } from './status-and-doctor-responses.ts'
+import { buildDoctorResponse, buildStatusResponse } from './status-and-doctor-responses.ts'
 
 const GATEWAY = '192.0.2.1'
 const OFF = {}
@@ -75,7 +76,7 @@ const DOCTOR_CASES: readonly (Setup & Readonly<{ name: string; expected: string;
     name: 'all speakers report that the gateway is on no link',
     statuses: [{ ...report('NotOnLink'), ...withCondition('returnPathDisabled') }, report('NotOnLink')],
     expected: 'failed gatewayNotOnLink',
-    message: /^Gateway 192\.0\.2\.1 of pool dmz is on no link of the nodes/,
+    message: /^Gateway 192\.0\.2\.1 of pool dmz is on no link of the nodes .* of an L2Advertisement\.$/,
   },
   {
     name: "the gateway is outside the pool's reported network",
@@ -150,9 +151,24 @@ for (const { name, fields, expected } of [
   })
 }
 
+test('explain says that replies follow the routing table if the pool has no gateway of their family', async (context) => {
+  const status = await buildStatusResponse(await buildSources(context, { statuses: STATUSES }))
+  const web = status.services.find(({ service }) => service === 'shop/web') ?? assert.fail('the Service is missing')
+
+  const [step] = explainServiceReturnPath({ ...web, addresses: ['2001:db8::1'] }, status)
+
+  assert.equal(
+    step?.facts[0]?.text,
+    "replies from 2001:db8::1 follow the node's routing table, because pool dmz has no gateway for it",
+  )
+})
+
 test('explain does not claim that replies use the gateway of a node whose nftables agent is missing', async (context) => {
   const statuses = [{ ...report('Reachable'), ...withCondition('nftablesAgentMissing') }]
   const sources = await buildSources(context, { statuses })
   const { steps } = await explain(sources, { kind: 'service', name: 'shop/web', nowMs: 0 })
-  assert.match(steps.find(({ title }) => title === 'Return path')?.facts[0]?.text ?? '', /may lack the rules/)
+  assert.match(
+    steps.find(({ title }) => title === 'Return path')?.facts[0]?.text ?? '',
+    /^gateway 192\.0\.2\.1 answers, but the node may lack the rules that send replies there \(run doctor\)$/,
+  )
 })

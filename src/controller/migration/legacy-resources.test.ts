@@ -10,6 +10,12 @@ test("findObsoleteCrds reports the AddressPool CRD, but not frr-k8s's, which eve
   for (const name of ['addresspools.metallb.io', 'bgpsessionstates.frrk8s.metallb.io']) {
     api.put(CUSTOM_RESOURCE_DEFINITIONS, { metadata: { name } })
   }
-  const fixes = (await findObsoleteCrds(api)).map(({ fix }) => fix)
-  assert.deepEqual(fixes, ['kubectl delete crd addresspools.metallb.io'])
+
+  assert.deepEqual(await findObsoleteCrds(api), [
+    {
+      message:
+        'The AddressPool CRD is still installed, but AddressPools are not read. Move the spec.addresses of each to an IPAddressPool, and announce that with an L2Advertisement or a BGPAdvertisement. Then delete the CRD.',
+      fix: 'kubectl delete crd addresspools.metallb.io',
+    },
+  ])
 })

@@ -2,9 +2,23 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { KubeApi, KubeRequest } from '../../kube/api.ts'
+import { OperationalError } from '../../lib/errors.ts'
 import { createLog } from '../../lib/log.ts'
 import { getNestedField } from '../../lib/unstructured.ts'
 import { ensureBootstrapSecrets } from './bootstrap.ts'
+
+test('ensureBootstrapSecrets warns that it cannot create a Secret', async (t) => {
+  const logged = Promise.withResolvers<string>()
+  const api = { request: () => Promise.reject(new OperationalError({ code: 'forbidden' }, 'denied')) }
+  const deps = { api, namespace: 'lb', log: createLog('warn', logged.resolve) }
+
+  ensureBootstrapSecrets({ 'ml-secret-name': 'memberlist' }, [], deps, t.signal)
+
+  assert.partialDeepStrictEqual(JSON.parse(await logged.promise), {
+    msg: 'failed to create the memberlist Secret, will be retried',
+    object: 'Secret/lb/memberlist',
+  })
+})
 
 test("ensureBootstrapSecrets gives the memberlist key no owner, even with MetalLB's --deployment", async () => {
   const created = Promise.withResolvers<unknown>()

@@ -85,6 +85,12 @@ for (const { name, overrides, users, vipOwners, expected } of CASES) {
   })
 }
 
+test('explainOnDemandL2ProbeResult first says where the probe was sent', () => {
+  const [first] = explainOnDemandL2ProbeResult(BASE_RESULT, WEB).facts
+
+  assert.deepEqual([first?.subject, first?.text], ['b', 'sent a probe on interface eth0'])
+})
+
 test('the parser of "who has this address" probe results keeps only valid names and rejects malformed output', () => {
   assert.deepEqual(parseOnDemandL2ProbeResult(JSON.stringify({ ...BASE_RESULT, nodes: ['a', 'run this', 7] })), {
     ...BASE_RESULT,

@@ -23,7 +23,11 @@ const CASES: readonly Readonly<{
     statuses: [{}, {}, ON],
     expected: /^no speaker .*speaker\.ping=true\)$/,
   },
-  { name: 'says that ping is on', statuses: [ON, ON, {}], expected: /^on for 10\.0\.0\.1 from any client, [^\n]*$/ },
+  {
+    name: 'says that ping is on',
+    statuses: [ON, ON, {}],
+    expected: /^on for 10\.0\.0\.1 from any client, while the Service has a ready endpoint$/,
+  },
   {
     name: 'lists the source ranges of each family',
     statuses: [ON],
@@ -48,7 +52,11 @@ const CASES: readonly Readonly<{
     service: { annotations: { 'metallb.io/allow-shared-ip': 'key' } },
     expected: /on a shared address, .* other Services/,
   },
-  { name: 'names the nodes that may not answer', statuses: [FAILING, {}], expected: /no reply through n0(,| and) n1,/ },
+  {
+    name: 'names the nodes that may not answer',
+    statuses: [FAILING, {}],
+    expected: /^may get no reply through n0 and n1, where ping is off or doctor reports a problem$/m,
+  },
 ]
 
 for (const { name, statuses, service, endpoints = [buildReadyEndpoint('n0')], expected } of CASES) {

@@ -69,7 +69,7 @@ function createFixture({ probesAnyPort = true } = {}) {
     recordEvent: ({ object, type, reason, uid, message }) => {
       assert.match(
         message,
-        /^Port \d+ \(annotation healthCheckNodePort\) has answered 200 on no node, so it is ignored\. /,
+        /^Port \d+ \(annotation healthCheckNodePort\) has answered 200 on no node, so it is ignored\. .* or remove the annotation\.$/,
       )
       seen.events.push(`${type} ${reason} ${object.kind} ${object.namespace}/${object.name} (${uid})`)
     },

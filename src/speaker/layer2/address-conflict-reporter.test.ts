@@ -163,7 +163,7 @@ test('AddressConflictReporter only notes an unknown host during a migration, and
   assert.equal(note?.severity, 'note')
   assert.match(
     note.message,
-    /^An unidentified host \(02:00:00:00:00:ff\) answered for 192.0.2.1 on interface eth0\. It may be a node/,
+    /^An unidentified host \(02:00:00:00:00:ff\) answered for 192.0.2.1 on interface eth0\. It may be a node .* no MAC addresses\.$/,
   )
   isMigrating = false
   injectConflict(7000)

@@ -45,6 +45,13 @@ test('KubeProxyDetector.detectNow notices a kube-proxy that has started since th
   assert.deepEqual(reasons, [null])
 })
 
+test('KubeProxyDetector says where kube-proxy has not answered', () => {
+  const [clock, links] = [new SimClock(), new SimLinks([])]
+  const detector = new KubeProxyDetector({ clock, links, fetchMode: () => Promise.resolve(null) })
+
+  assert.equal(detector.unsupportedReason, 'kube-proxy has not answered at localhost:10249/proxyMode')
+})
+
 const RESPONSE_CASES = [
   { name: 'returns the mode', status: 200, body: 'nftables', expected: 'nftables' },
   { name: 'ignores an error response', status: 404, body: 'nftables', expected: null },

@@ -328,3 +328,18 @@ for (const { name, fields, objects, expected } of CASES) {
     for (const [code, message] of found) assert.match(message, expected[code] ?? /^$/)
   })
 }
+
+/** The messages of these findings end with a text that the test case supplies. */
+const PASSED_THROUGH_CODES = new Set(['bgpSessionConflict', 'bgpSessionsNotChecked'])
+
+test("the speaker's self-checks of its node (runNodeChecks) word their findings as sentences", () => {
+  const findings = CASES.flatMap(({ fields, objects }) => {
+    const { model } = loadTestConfig(makeNode('n1', '192.168.1.11'), makeNode('n2', '192.168.1.12'), ...objects)
+    return runNodeChecks({ ...HEALTHY, model, ...fields })
+  })
+
+  for (const { code, message } of findings) {
+    if (code === 'bgpSessionConflict') assert.match(message, /^Another BGP daemon /)
+    if (!PASSED_THROUGH_CODES.has(code)) assert.match(message, /^[A-Z].*\.$/)
+  }
+})

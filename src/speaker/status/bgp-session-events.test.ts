@@ -64,6 +64,15 @@ test('BgpSessionEventRecorder emits BGPSessionDown if the configuration allows n
   assert.deepEqual(takeEvents(), ['tor Down passive is true'])
 })
 
+test('BgpSessionEventRecorder names the node, the peer and the cause if a session never comes up', async () => {
+  const { clock, events, written } = createFixture()
+
+  events.failed('tor', 'refused')
+  await clock.advance(MIN_BGP_SESSION_EVENT_INTERVAL_MS)
+
+  assert.equal(written[0]?.message, 'node "n" has no BGP session with peer "tor": refused')
+})
+
 /** Cases of failed attempts: the timeline and the expected Events, with times in seconds. */
 const ATTEMPTS: Readonly<{
   name: string

@@ -90,7 +90,7 @@ test('probeClusterDataPaths reports both a failing successor and the error of th
     successorFailures?.map(({ node }) => node),
     ['b'],
   )
-  assert.match(errors.join(), /b is busy/)
+  assert.match(errors.join(), /^--probe failed: .*b is busy$/)
 })
 
 test('probeClusterDataPaths names the first paths that connected, and has no remark if none did', async () => {

@@ -99,7 +99,7 @@ for (const { name, links, expected } of TARGET_CASES) {
     const { announce, listTargets, formatFindings } = createFixture(links)
     announce()
     assert.deepEqual(listTargets(), expected)
-    assert.match(formatFindings(), expected.length > 0 ? /^$/ : /^pingDisabled: This node answers no ping/)
+    assert.match(formatFindings(), expected.length > 0 ? /^$/ : /^pingDisabled: This node answers no ping .*\.$/)
   })
 }
 
