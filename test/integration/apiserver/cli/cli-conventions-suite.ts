@@ -8,13 +8,13 @@ import { text } from 'node:stream/consumers'
 import { test } from 'node:test'
 import { LAUNCHER } from '../../../framework/apiserver/metallb-process.ts'
 import { listPluginCommands } from '../../../framework/fake/cli-command-line.ts'
-import type { CliFixture } from './cli-fixture.ts'
+import { type CliFixture, FORBIDDEN } from './cli-fixture.ts'
 
 const MAX_HELP_COLUMNS = 120
 const TENANT = 'system:serviceaccount:default:tenant'
 
 const CASES: readonly Readonly<{ line: string; status: number; output: RegExp }>[] = [
-  { line: `status --as ${TENANT}`, status: 2, output: /^error: forbidden: missing permission to list services/ },
+  { line: `status --as ${TENANT}`, status: 2, output: new RegExp(`^error: ${FORBIDDEN} list services`) },
   { line: 'get pools --request-timeout 30s', status: 0, output: /^NAME .*\nlan / },
   { line: 'status --context nope', status: 2, output: /^error: the kubeconfig has no context "nope"/ },
   { line: 'drain node/node-1 --dry-run', status: 0, output: /^node node-1 would be drained/ },

@@ -42,6 +42,8 @@ export type CliResult = Readonly<{ status: number; output: string }>
 export const BGP_PASSWORD = 'hunter2-of-the-router'
 /** A namespace about which the tenant must learn nothing. */
 export const OTHER_NAMESPACE = 'other-team'
+/** How the CLI reports a denied request. One test expects this text, so that the checks of its absence can fail. */
+export const FORBIDDEN = 'forbidden: missing permission to'
 const CONTROLLER_LABELS = { app: 'metallb', component: 'controller', 'app.kubernetes.io/component': 'controller' }
 const RBAC_GROUP = 'rbac.authorization.k8s.io'
 

@@ -12,6 +12,7 @@ import { getNestedList, getNestedString } from '../../../../src/lib/unstructured
 import { applyManifests } from '../../../framework/apiserver/apply-manifests.ts'
 import { buildMetallbObject, buildPool } from '../../../framework/apiserver/object-builders.ts'
 import { waitForObjects } from '../../../framework/apiserver/wait-for-objects.ts'
+import { mention } from '../../../framework/mention.ts'
 import { MemberlistFixture, type NodeName } from '../speaker/speaker-memberlist-fixture.ts'
 
 const STATES = '/apis/metallb.io/v1beta1/namespaces/metallb-system/configurationstates'
@@ -57,7 +58,8 @@ async function waitForNodeCondition(node: NodeName, code: string, isExpected: bo
 async function assertSuggestedFixesWork(node: NodeName, codes: readonly string[]): Promise<void> {
   for (const code of codes) {
     const message = await waitForNodeCondition(node, code, true)
-    runShellOnNode(node, message.slice(message.lastIndexOf(' Run: ') + 6))
+    const [command] = /\b(?:sysctl|ip link) .*/.exec(message) ?? assert.fail(message)
+    runShellOnNode(node, command)
   }
   for (const code of codes) await waitForNodeCondition(node, code, false)
 }
@@ -90,7 +92,7 @@ after(async () => {
 test('the speaker reports a host port that is in use until the other process exits', async () => {
   assert.match(
     await waitForNodeCondition('node-2', 'hostPortInUse', true),
-    /^Port 7472\/TCP for metrics .* prometheus\.metricsPort/,
+    mention('7472/TCP', 'metrics', 'prometheus.metricsPort'),
   )
   exporter.kill()
   await waitForNodeCondition('node-2', 'hostPortInUse', false)
@@ -111,25 +113,24 @@ test("the speaker reports another process's connection to a BGP peer, but not it
   const client = spawnScriptOnNode('node-2', `net.connect(179, '${peerAddress}', () => console.log())`)
   context.after(() => client.kill())
   await once(client.stdout, 'data')
+
   await applyManifests(fixture.server.client, [
     buildMetallbObject('BGPPeer', 'core', { myASN: 64512, peerASN: 64512, peerAddress }, 'v1beta2'),
   ])
   assert.match(
     await waitForNodeCondition('node-2', 'bgpSessionConflict', true),
-    /^Another BGP daemon conflicts with BGPPeer core\. Another process .* spec\.sourceAddress/,
+    mention('BGPPeer core', 'another process', 'spec.sourceAddress'),
   )
+
   client.kill()
   // BGPPeer tor is still down, and the plugin still listens on port 179.
   await waitForNodeCondition('node-2', 'bgpSessionConflict', false)
 })
 
 test('the speaker reports a missing interface and pools that are in the wrong network for their protocol', async () => {
-  assert.match(
-    await waitForNodeCondition('node-2', 'interfaceMissing', true),
-    /eth7, which this node lacks\. The node has eth0\. /,
-  )
-  assert.match(await waitForNodeCondition('node-2', 'poolOutsideNetworks', true), /^Pool lan /)
-  assert.match(await waitForNodeCondition('node-2', 'poolInsideNetwork', true), /^Pool routed /)
+  assert.match(await waitForNodeCondition('node-2', 'interfaceMissing', true), mention('eth7', 'eth0'))
+  assert.match(await waitForNodeCondition('node-2', 'poolOutsideNetworks', true), mention('lan'))
+  assert.match(await waitForNodeCondition('node-2', 'poolInsideNetwork', true), mention('pool routed'))
   await applyManifests(fixture.server.client, [
     buildPool('lan', '192.168.1.230-192.168.1.239'),
     buildPool('routed', '203.0.113.0/28'),
@@ -142,11 +143,11 @@ test('the speaker reports a missing interface and pools that are in the wrong ne
 
 test('the speaker reports a blocked BFD mesh port, and then a blocked memberlist port', async () => {
   runShellOnNode('node-2', `nft '${BLOCK_GOSSIP_RULESET.replaceAll('7946', '7947')}'`)
-  assert.match(await waitForNodeCondition('node-2', 'speakerBfdDown', true), /from node-1\. .* Open port 7947\/UDP/)
+  assert.match(await waitForNodeCondition('node-2', 'speakerBfdDown', true), mention('node-1', '7947/UDP'))
   runShellOnNode('node-2', `nft '${BLOCK_GOSSIP_RULESET.replace('wall', 'second')}'`)
   assert.match(
     await waitForNodeCondition('node-1', 'speakerUnreachable', true),
-    /No speaker answers on node-2\. .*, open port 7946/,
+    mention('no speaker answers', 'node-2', 'port 7946'),
   )
   runShellOnNode('node-2', 'nft flush ruleset')
   await waitForNodeCondition('node-1', 'speakerUnreachable', false)

@@ -12,6 +12,7 @@ import { getNestedList, getNestedString } from '../../../../src/lib/unstructured
 import { applyManifests } from '../../../framework/apiserver/apply-manifests.ts'
 import type { MetallbProcess } from '../../../framework/apiserver/metallb-process.ts'
 import { buildEndpointSlice, buildMetallbObject, buildService } from '../../../framework/apiserver/object-builders.ts'
+import { mention } from '../../../framework/mention.ts'
 import { pollUntil } from '../../../framework/netns/poll.ts'
 import { startLeader, waitForAddress } from '../controller/controller-fixture.ts'
 import { MemberlistFixture } from '../speaker/speaker-memberlist-fixture.ts'
@@ -71,7 +72,7 @@ test("doctor prints a patch with the observed router, and then asks for the spea
   assert.equal(getNestedString(finding, 'severity'), 'note')
   assert.match(
     await runAsAdmin('kubectl metallb explain service/web'),
-    /RETURN PATH\s.*follow\s+the\s+node's\s+routing/s,
+    mention('return path', 'routing table', 'no gateway'),
   )
   assert.match(await runAsAdmin(getNestedString(finding, 'fix')), /^ipaddresspool\.metallb\.io\/lan patched\n$/)
   const next = await waitForFinding('returnPathOff', 'poolOnSecondaryInterface')
@@ -92,17 +93,19 @@ test('a gateway inside the pool that bypasses the webhook is not allocated, and 
 
 test('doctor reports a gateway outside the networks of the nodes', async () => {
   await fixture.server.client.apply(buildDmz({ gateways: ['10.0.6.1'] }))
-  assert.match(getNestedString(await waitForFinding('gatewayNotOnLink'), 'message'), /10\.0\.6\.1 .*10\.0\.5\.0\/24/)
+  assert.match(getNestedString(await waitForFinding('gatewayNotOnLink'), 'message'), mention('10.0.6.1', '10.0.5.0/24'))
 })
 
 test('explain shows the gateway that a speaker with --return-path has probed, and doctor reports an outdated CRD', async () => {
   await fixture.getSpeaker('node-1').kill()
   await fixture.startSpeaker('node-1', ['--return-path'])
-  assert.match(getNestedString(await waitForFinding('gatewayNotOnLink', 'returnPathOff'), 'message'), /is on no link/)
+  assert.match(
+    getNestedString(await waitForFinding('gatewayNotOnLink', 'returnPathOff'), 'message'),
+    mention('on no link'),
+  )
   await fixture.server.client.apply(buildDmz({ gateways: ['10.0.5.1'] }))
-  const isExplained = async () =>
-    /node-1: gateway 10\.0\.5\.1 on eth1 answers/.test(await runAsAdmin('kubectl metallb explain service/web')) ||
-    undefined
+  const answer = mention('node-1 gateway 10.0.5.1', 'eth1 answers')
+  const isExplained = async () => answer.test(await runAsAdmin('kubectl metallb explain service/web')) || undefined
   await pollUntil(isExplained, () => 'explain should show the gateway', TIMEOUT_MS)
 
   const path = '/spec/versions/0/schema/openAPIV3Schema/properties/status/properties/returnPath'

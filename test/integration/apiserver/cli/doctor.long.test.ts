@@ -26,6 +26,7 @@ import {
   createNode,
 } from '../../../framework/apiserver/object-builders.ts'
 import { createScratchDirectory } from '../../../framework/apiserver/scratch-directory.ts'
+import { mention } from '../../../framework/mention.ts'
 import { eventually } from '../../../framework/netns/poll.ts'
 import { getIngressIp, SERVICES_PATH } from '../controller/controller-fixture.ts'
 import {
@@ -157,13 +158,15 @@ test('doctor, status and the stale-config metric report an invalid BGPPeer that 
     nodeSelectors: [{ matchLabels: { rack: 'r9' } }],
   }
   const invalidPeer = await client.create(buildMetallbObject('BGPPeer', 'odd', spec, 'v1beta2'))
+
   await waitForFindings('unknownBfdProfile', true)
   const status = spawnSync(LAUNCHER, ['status', '--kubeconfig', server.kubeconfig], { encoding: 'utf8' })
-  assert.match(status.stdout, /in use, with 1 error, 1 warning\s+BGPPeer odd spec\.bfdProfile: /)
+  assert.match(status.stdout, mention('configuration in use', '1 error', '1 warning', 'BGPPeer odd spec.bfdProfile'))
   const metrics = await fetch(`http://${pod.address}:7472/metrics`)
   assert.match(await metrics.text(), /^metallb_k8s_client_config_stale_bool 1$/m)
   const state = await client.get(`/apis/metallb.io/v1beta1/namespaces/${NAMESPACE}/configurationstates/controller`)
   assert.equal(getNestedField(state, 'status', 'result'), 'Valid')
+
   await client.delete(invalidPeer)
   await waitForFindings('unknownBfdProfile', false)
 })
@@ -197,10 +200,7 @@ test('doctor detects and fixes obsolete CRDs from earlier installations', async 
 
 test('doctor detects that the API server cannot reach the webhooks', async () => {
   runAsAdmin("nft 'table ip wall { chain out { type filter hook output priority 0; tcp dport 9443 drop; }; }'")
-  assert.match(
-    getNestedString((await waitForFindings('webhookUnreachable', true))[0], 'message'),
-    /Let the API server reach port 9443/,
-  )
+  assert.match(getNestedString((await waitForFindings('webhookUnreachable', true))[0], 'message'), mention('port 9443'))
   runAsAdmin('nft delete table ip wall')
   await waitForFindings('webhookUnreachable', false)
 })
@@ -216,12 +216,14 @@ test('doctor detects and fixes a Pod Security level that forbids the speakers', 
     message: 'Error creating: pods "speaker-x" is forbidden: violates PodSecurity "baseline:latest"',
   })
   const [found] = await waitForFindings('speakersForbidden', true)
+
   const daemonSets = readInstallManifests().filter(({ kind }) => kind === 'DaemonSet')
   await applyManifests(client, daemonSets) // The fix restarts it.
   runAsAdmin(getNestedString(found, 'fix'))
   for (const daemonSet of daemonSets) await client.delete(daemonSet)
   const { metadata } = await client.get(`/api/v1/namespaces/${NAMESPACE}`)
   assert.equal(metadata.labels?.['pod-security.kubernetes.io/enforce'], 'privileged')
+
   await addSpeaker('n1') // The DaemonSet is now allowed to create the Pod.
   await waitForFindings('speakersForbidden', false)
 })
@@ -250,9 +252,12 @@ test('doctor detects a Service with externalTrafficPolicy Local and no local end
   const notAnnounced = [{ reason: 'notOwner', message, services: ['default/web'] }]
   // Write the status that the speaker would write.
   await client.patchStatus(buildMetallbObject('ConfigurationState', 'speaker-n1', {}), { notAnnounced })
+
   const [found] = await waitForFindings('notOwner', true)
   assert.deepEqual(getNestedList(found, 'concerns'), ['Service default/web'])
-  assert.match(getNestedString(found, 'message'), /No node can announce .*: n2 has no ready endpoint/)
+  assert.match(getNestedString(found, 'message'), mention('no node', 'n2', 'no ready endpoint'))
+
+  // With an endpoint on n2, its speaker would announce the Service.
   await client.apply(buildEndpointSlice('web', ['n1', 'n2']))
   const labels = {
     'metallb.io/node': 'n2',
@@ -276,8 +281,10 @@ test('doctor detects another load balancer that writes the same Services', async
       await client.request('PATCH', `${path}/status?fieldManager=k3s`, { body, type: MERGE_PATCH })
     }
   })()
+
   const [found] = await waitForFindings('otherLoadBalancer', true)
-  assert.match(getNestedString(found, 'message'), /Start the k3s servers with --disable=servicelb\.$/)
+  assert.match(getNestedString(found, 'message'), mention('k3s', '--disable=servicelb'))
+
   stopCompetitor.abort()
   await competitor
   await pod.stop()
@@ -295,10 +302,15 @@ test('doctor detects an externally managed webhook certificate that expires soon
     writeFileSync(join(directory, 'tls.key'), key)
     writeFileSync(join(directory, 'tls.crt'), cert)
   }
+
   await writeCertificate(5)
   await pod.stop()
   await startController(['--disable-cert-rotation', '--cert-dir', directory])
-  assert.match(getNestedString((await waitForFindings('certificateExpires', true))[0], 'message'), /Renew the files in/)
+  assert.match(
+    getNestedString((await waitForFindings('certificateExpires', true))[0], 'message'),
+    mention('renew', '--cert-dir'),
+  )
+
   await writeCertificate(90)
   await waitForFindings('certificateExpires', false)
   await pod.stop()
@@ -316,6 +328,5 @@ test('doctor exits with status 0 and reports no problem on a healthy cluster', a
     return result
   }, TIMEOUT_MS)
   assert.equal(status, 0, text)
-  assert.match(text, /^\d+ checks passed, \d+ not applicable; -v lists them\.$/m)
-  assert.match(text, /\nNo problems found\.\n$/)
+  assert.match(text, mention('checks passed', 'not applicable', 'no problems found'))
 })

@@ -177,12 +177,14 @@ test('explain and status show which cluster gets the traffic of a GlobalService,
     message: 'cluster b serves the traffic; cluster a is drained',
   })
   await server.client.create(buildAnnotatedService('shared', { 'fleet.metallb.io/rank': 'withdrawn' }))
+
   const explained = await run(PLUGIN_PATH, 'explain', 'service', 'default/shared')
   assert.match(
     explained.out.replaceAll(/\s+/g, ' '),
     /clients reach cluster b: cluster b serves the traffic; cluster a is drained/,
     explained.err,
   )
+
   const { out } = await run(PLUGIN_PATH, 'status', '-A', '-n', 'default')
   assert.match(out, /\n {2}default\/shared served by b: cluster b serves the traffic; cluster a is drained\n/)
 })

@@ -14,6 +14,7 @@ import type { Manifest } from '../../../framework/apiserver/api-client.ts'
 import { applyManifests } from '../../../framework/apiserver/apply-manifests.ts'
 import { NAMESPACE } from '../../../framework/apiserver/credentials.ts'
 import { waitForObject } from '../../../framework/apiserver/wait-for-objects.ts'
+import { mention } from '../../../framework/mention.ts'
 import { isOptionalPermission, listGrantedPermissions, type RbacPermission } from '../install/rbac-audit.ts'
 import {
   AccessFixture,
@@ -32,8 +33,8 @@ type Removal = Readonly<{
   replacement?: Manifest
   /** The daemons that must notice the removal. */
   daemons: readonly Daemon[]
-  /** Returns the text that an error about this daemon must contain. */
-  describe(daemon: Daemon): string
+  /** Returns the pattern that an error about this daemon must match. */
+  buildPattern(daemon: Daemon): RegExp
 }>
 
 const CRDS_PATH = '/apis/apiextensions.k8s.io/v1/customresourcedefinitions'
@@ -54,8 +55,8 @@ function buildCrdRemoval(crd: Manifest): Removal {
       ({ verb, resource, group }) => verb === 'watch' && `${resource}.${group}` === name,
     ),
   )
-  const describe = () => `The CRD ${name} is missing`
-  return { name: `the CRD ${name}`, originals: [crd, ...CONFIGURATION], daemons: watchers, describe }
+  const buildPattern = () => mention(`CRD ${name}`, 'missing')
+  return { name: `the CRD ${name}`, originals: [crd, ...CONFIGURATION], daemons: watchers, buildPattern }
 }
 
 /** Returns the required permissions that a daemon loses if `original` is removed or replaced. */
@@ -93,6 +94,11 @@ function splitRules(role: Manifest) {
   })
 }
 
+/** The article tells the controller from the fleet controller. */
+function mentionMissingPermission(daemon: Daemon, ...permissions: readonly string[]): RegExp {
+  return mention(`the ${DAEMON_TITLES[daemon]} lacks`, 'RBAC permission', ...permissions)
+}
+
 function buildPermissionRemovals(role: Manifest): readonly Removal[] {
   const rules = splitRules(role)
   return rules.flatMap((removed) => {
@@ -103,9 +109,9 @@ function buildPermissionRemovals(role: Manifest): readonly Removal[] {
     if (!lost) return []
     // The name of the workload depends on the Helm release, so the daemons do not print it.
     const permission = formatRequiredPermission(lost.group === 'apps' ? { ...lost, name: '' } : lost)
-    const describe = (daemon: Daemon) => `The ${DAEMON_TITLES[daemon]} lacks the RBAC permission to ${permission}`
+    const buildPattern = (daemon: Daemon) => mentionMissingPermission(daemon, permission)
     const name = `${permission} from the ${role.kind} ${role.metadata.name}`
-    return { name, originals: [role] as const, replacement, daemons, describe }
+    return { name, originals: [role] as const, replacement, daemons, buildPattern }
   })
 }
 
@@ -114,7 +120,7 @@ function buildBindingRemoval(binding: Manifest): Removal {
     name: `the ${binding.kind} ${binding.metadata.name}`,
     originals: [binding],
     daemons: DAEMONS.filter((daemon) => listLost(daemon, binding).length > 0),
-    describe: (daemon) => `The ${DAEMON_TITLES[daemon]} lacks the RBAC permission to`,
+    buildPattern: (daemon) => mentionMissingPermission(daemon),
   }
 }
 
@@ -171,26 +177,27 @@ async function remove({ originals: [original], replacement }: Removal): Promise<
 
 /** Waits until `status` has the error and each affected daemon has reported it, and then checks `doctor`. */
 async function waitUntilReported(
-  { daemons, describe, originals: [{ kind, metadata }] }: Removal,
+  { name, daemons, buildPattern, originals: [{ kind, metadata }] }: Removal,
   when: string,
 ): Promise<void> {
-  const texts = (daemons.length > 0 ? daemons : DAEMONS).map(describe)
+  const patterns = (daemons.length > 0 ? daemons : DAEMONS).map(buildPattern)
+  const matchesAll = (texts: readonly string[]) => patterns.every((pattern) => texts.some((text) => pattern.test(text)))
   const isReportedBy = async (daemon: Daemon) => {
     if (daemon === 'fleet') return await fixture.hasAccessEvent(daemon)
     const state = await fixture.readState(daemon)
-    if (state.startsWith('Invalid') && state.includes(describe(daemon))) return true
+    if (state.startsWith('Invalid') && buildPattern(daemon).test(state)) return true
     // An Event is acceptable only if the removal keeps the daemon from writing its ConfigurationState.
-    const blocksState = kind.endsWith('Binding') || /configurationstates|leases/.test(describe(daemon))
+    const blocksState = kind.endsWith('Binding') || /configurationstates|leases/.test(name)
     return blocksState && (await fixture.hasAccessEvent(daemon))
   }
   const holds = async ({ status, errors }: StatusResult) =>
-    status === 1 &&
-    texts.every((text) => errors.some((message) => message.includes(text))) &&
-    (await Promise.all(daemons.map(isReportedBy))).every(Boolean)
-  await fixture.waitForStatus(`"${texts.join('" and "')}" ${when} (${kind} ${metadata.name})`, holds)
+    status === 1 && matchesAll(errors) && (await Promise.all(daemons.map(isReportedBy))).every(Boolean)
+
+  await fixture.waitForStatus(`${patterns.join(' and ')} ${when} (${kind} ${metadata.name})`, holds)
+
   const doctor = await fixture.runCli('doctor -o json')
   assert.equal(doctor.status, 1, doctor.output)
-  for (const text of texts) assert.ok(doctor.output.includes(text), doctor.output)
+  assert.ok(matchesAll(doctor.output.split('\n')), doctor.output)
 }
 
 function waitUntilHealthy(): Promise<void> {

@@ -9,6 +9,7 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { applyManifests } from '../../../framework/apiserver/apply-manifests.ts'
 import { buildEndpointSlice, buildService } from '../../../framework/apiserver/object-builders.ts'
+import { mention } from '../../../framework/mention.ts'
 import { pollUntil } from '../../../framework/netns/poll.ts'
 import { run } from '../../../framework/netns/run-command.ts'
 import { startLeader } from '../controller/controller-fixture.ts'
@@ -39,6 +40,6 @@ test('explain says that ping is on, and doctor names the node that cannot answer
     }
     await pollUntil(matches, () => `${args.join(' ')} should print ${expected}:\n${output}`, 60_000)
   }
-  await waitForOutput(['explain', 'service/web'], /PING on for \S+ from any client.* no reply through .*node-2/)
-  await waitForOutput(['doctor'], /answers no ping for Service addresses, because Cilium/)
+  await waitForOutput(['explain', 'service/web'], mention('ping on for', 'any client', 'no reply through', 'node-2'))
+  await waitForOutput(['doctor'], mention('no ping', 'Service addresses', 'Cilium'))
 })

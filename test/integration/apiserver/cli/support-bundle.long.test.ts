@@ -11,6 +11,7 @@ import { applyManifests } from '../../../framework/apiserver/apply-manifests.ts'
 import { NAMESPACE } from '../../../framework/apiserver/credentials.ts'
 import { buildMetallbObject, buildService } from '../../../framework/apiserver/object-builders.ts'
 import { createScratchDirectory } from '../../../framework/apiserver/scratch-directory.ts'
+import { mention } from '../../../framework/mention.ts'
 import { pollUntil } from '../../../framework/netns/poll.ts'
 import { readBundle } from '../../../framework/support-bundle.ts'
 import { waitForAddress } from '../controller/controller-fixture.ts'
@@ -18,6 +19,7 @@ import { BGP_PASSWORD, CliFixture, type User } from './cli-fixture.ts'
 
 const DIRECTORY = createScratchDirectory('support-bundle')
 const SECRET_PATTERN = new RegExp(`CANARY|${btoa('CANARY')}|${BGP_PASSWORD}|managedFields|last-applied`)
+const KEY_CONFLICT = mention('keys equal')
 
 function buildSharingService(name: string, key: string) {
   const annotations = {
@@ -31,7 +33,7 @@ function buildSharingService(name: string, key: string) {
 
 let fixture: CliFixture
 const isConflictRecorded = async () =>
-  (await writeBundle('admin')).get('objects/events.json')?.includes('Make the keys equal') ? true : undefined
+  KEY_CONFLICT.test((await writeBundle('admin')).get('objects/events.json') ?? '') || undefined
 
 before(async () => {
   fixture = await CliFixture.start()
@@ -76,7 +78,7 @@ async function writeBundle(user: User): Promise<ReadonlyMap<string, string>> {
 
 test('the controller logs the conflict of two sharing keys, but no secret', () => {
   const log = JSON.stringify(fixture.controller?.lines)
-  assert.match(log, /Make the keys equal/)
+  assert.match(log, KEY_CONFLICT)
   assert.doesNotMatch(log, SECRET_PATTERN)
 })
 
@@ -86,16 +88,16 @@ for (const user of ['admin', 'viewer'] as const) {
     const keys = files.get('objects/services.json')?.match(/<sharing-key-\d+>/g) ?? []
     assert.equal(new Set(keys).size, 2)
     for (const key of keys) assert(files.get('objects/events.json')?.includes(key), key)
-    assert.match(files.get('logs/controller-1_controller.log') ?? '', /Assigned IP/)
+    assert.match(files.get('logs/controller-1_controller.log') ?? '', /IPAllocated/)
     assert.match(files.get('objects/bgppeers.json') ?? '', /198\.51\.100\.1/)
     assert.match(files.get('objects/pods.json') ?? '', /--token=<redacted>/)
     assert.match(files.get('versions.json') ?? '', /"kubernetes": "v\d/)
-    assert.equal(/bgppeers: forbidden/.test(files.get('README.txt') ?? ''), user === 'viewer')
+    assert.equal(mention('bgppeers forbidden').test(files.get('README.txt') ?? ''), user === 'viewer')
   })
 }
 
 test('doctor --bundle as a tenant lists what is forbidden', async () => {
-  assert.match((await writeBundle('tenant')).get('README.txt') ?? '', /nodes: forbidden: missing permission/)
+  assert.match((await writeBundle('tenant')).get('README.txt') ?? '', mention('nodes forbidden', 'missing permission'))
 })
 
 test('doctor --bundle works without a controller', async () => {

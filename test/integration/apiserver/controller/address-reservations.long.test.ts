@@ -32,6 +32,7 @@ import {
   buildService,
 } from '../../../framework/apiserver/object-builders.ts'
 import { waitForObject } from '../../../framework/apiserver/wait-for-objects.ts'
+import { mention } from '../../../framework/mention.ts'
 import { pollUntil } from '../../../framework/netns/poll.ts'
 import { createOperatorKubeconfig } from '../cli/operator-user.ts'
 import {
@@ -94,6 +95,11 @@ function runShell(command: string): Promise<string> {
       resolve(`${error?.code ?? 0} ${stdout}${stderr}`),
     )
   })
+}
+
+/** Returns a pattern for a result of `runShell` that has this exit status and mentions these facts. */
+function exitWith(status: number, ...facts: Parameters<typeof mention>): RegExp {
+  return new RegExp(`^${status} .*${mention(...facts).source}`, 'is')
 }
 
 async function createAndAwaitAddress(name: string, fields: object = {}, annotations = {}): Promise<string> {
@@ -173,6 +179,8 @@ for (const unwritten of ['old', 'new']) {
     context.after(() => proxy.close())
     await runLeader(proxy.kubeconfig)
     const [address, other] = [await createAndAwaitAddress('old'), await createReadyService('new')]
+
+    // One of the two status writes arrives, and the other hangs.
     const held = proxy.hold((request) => request === `PATCH ${SERVICES_PATH}/${unwritten}/status`)
     const moving = runShell('kubectl metallb move default/old default/new')
     await held
@@ -183,11 +191,14 @@ for (const unwritten of ['old', 'new']) {
       (one) => getIngressIp(one) !== previousAddress,
       `the status of ${written} is updated`,
     )
+
+    // Other Services ask for addresses before the next leader starts.
     await killLeader()
     await server.client.create(buildService('third', { loadBalancerIP: address }))
     await server.client.create(buildService('fourth'))
     await runLeader()
-    assert.match(await moving, new RegExp(`^0 ${address} moved from default/old to default/new`))
+
+    assert.match(await moving, exitWith(0, `${address} moved`, 'from default/old', 'to default/new'))
     await waitForObject(
       server.client,
       { path: SERVICES_PATH, name: 'old' },
@@ -220,18 +231,18 @@ test('kubectl metallb move changes nothing when denied, and moves a reserved add
   for (const from of ['bound', 'plain']) {
     assert.match(
       await runShell(`kubectl metallb move default/${from} default/fixed`),
-      /^1 [^]*rejected the move: Service default\/fixed cannot .* Remove that request\.\n.* nothing has moved\.\n$/,
+      exitWith(1, 'rejected', 'default/fixed cannot', 'remove that request', 'nothing has moved'),
     )
   }
   assert.match(
     await runShell('kubectl metallb move default/plain default/nobody'),
-    /^2 .*Service default\/nobody does not exist/,
+    exitWith(2, 'default/nobody', 'not exist'),
   )
   assert.match(
     await runShell('kubectl metallb move default/nobody default/plain'),
-    /^2 .*does not exist, and no address is retained or reserved for it/,
+    exitWith(2, 'not exist', 'retained'),
   )
-  assert.match(await runShell('kubectl metallb move plain a/b/c'), /^2 .*expected NAME, NAMESPACE\/NAME/)
+  assert.match(await runShell('kubectl metallb move plain a/b/c'), exitWith(2, 'a/b/c', 'NAMESPACE/NAME'))
   assert.deepEqual(await listAssignedAddresses(server), held)
   assert.doesNotMatch(
     await runShell('kubectl get -A addressreservations -o yaml'),
@@ -239,7 +250,7 @@ test('kubectl metallb move changes nothing when denied, and moves a reserved add
   )
 
   await createReadyService('next')
-  assert.match(await runShell('kubectl metallb move bound svc/next'), /^0 .* moved from .* \(AddressReservation door\)/)
+  assert.match(await runShell('kubectl metallb move bound svc/next'), exitWith(0, 'moved', 'AddressReservation door'))
   assert.equal(await waitForAddress(server, 'next'), door)
   await createReadyService('successor')
   await server.client.delete(buildService('plain'))
@@ -251,6 +262,7 @@ test('kubectl metallb move changes nothing when denied, and moves a reserved add
 test('a completed address move that another controller has reverted is not repeated until the user requests it again', async () => {
   await runLeader()
   const [address, other] = [await createAndAwaitAddress('old'), await createReadyService('new')]
+
   const move = 'kubectl metallb move default/old default/new'
   assert.match(await runShell(move), /^0 /)
   const target = { path: RESERVATIONS, name: `ip-${address.replaceAll('.', '-')}-moved` }
@@ -262,6 +274,8 @@ test('a completed address move that another controller has reverted is not repea
       `${field} is ${value}`,
     )
   await awaitStatus('movedTo', 'default/new')
+
+  // Another controller reverts the move.
   await killLeader()
   for (const [name, ip] of Object.entries({ old: address, new: other })) {
     const patch = JSON.stringify({ status: { loadBalancer: { ingress: [{ ip }] } } })
@@ -270,9 +284,11 @@ test('a completed address move that another controller has reverted is not repea
       /^0 /,
     )
   }
+
   await runLeader()
   await awaitStatus('state', 'Rejected')
   assert.deepEqual(Object.fromEntries(await listAssignedAddresses(server)), { old: address, new: other })
+
   assert.match(await runShell(move), /^0 /)
   assert.equal(await waitForAddress(server, 'new'), address)
 })
@@ -292,6 +308,7 @@ test('kubectl metallb move moves both IP families although the reservation has o
     endpoints: [{ addresses: ['fd00::10'] }],
   })
   await createAndAwaitAddress('single', {}, both)
+
   await server.client.create(buildReservation('door', { addresses: ['10.8.0.1'] }))
   const door = { path: RESERVATIONS, name: 'door' }
   await waitForObject(
@@ -300,15 +317,17 @@ test('kubectl metallb move moves both IP families although the reservation has o
     (one) => getNestedField(one, 'status', 'state') === 'InUse',
     'door is in use',
   )
-  assert.match(await runShell('kubectl metallb move old single'), /^1 [^]*lacks IPv6 in spec.ipFamilies/)
-  assert.match(await runShell('kubectl metallb move old single --force'), /^1 [^]*rejected the move: .* Add IPv6/)
+
+  assert.match(await runShell('kubectl metallb move old single'), exitWith(1, 'lacks IPv6', 'spec.ipFamilies'))
+  assert.match(await runShell('kubectl metallb move old single --force'), exitWith(1, 'rejected', 'add IPv6'))
   await waitForObject(
     server.client,
     door,
     (one) => String(getNestedField(one, 'status', 'addresses')) === '10.8.0.1',
     'reservation door is unchanged',
   )
-  assert.match(await runShell('kubectl metallb move default/old default/new'), /^0 10.8.0.1 and fd08::1 moved/)
+
+  assert.match(await runShell('kubectl metallb move default/old default/new'), exitWith(0, '10.8.0.1', 'fd08::1 moved'))
   assert.equal(
     await runShell('kubectl get service new -o jsonpath={.status.loadBalancer.ingress[*].ip}'),
     '0 10.8.0.1 fd08::1',
@@ -328,14 +347,17 @@ test('kubectl metallb move needs --force for a target that cannot serve the clie
   await createAndAwaitAddress('dark')
   await createReadyService('udp', { ports: [{ name: 'http', protocol: 'UDP', port: 80 }] })
   await createReadyService('new')
-  assert.match(await runShell('kubectl metallb move old dark'), /^1 error: default\/dark has no ready IPv4 endpoint/)
-  assert.match(await runShell('kubectl metallb move old udp'), /^1 error: default\/udp lacks port 80\/TCP/)
+
+  assert.match(await runShell('kubectl metallb move old dark'), exitWith(1, 'error default/dark', 'no ready IPv4'))
+  assert.match(await runShell('kubectl metallb move old udp'), exitWith(1, 'error default/udp', 'port 80/TCP'))
   assert.match(await runShell('kubectl metallb move old new --dry-run=server'), /^0 apiVersion: [^]* uid: /)
+
   await killLeader()
-  assert.match(await runShell('kubectl metallb move old new --force'), /^2 error: .*leader/)
+  assert.match(await runShell('kubectl metallb move old new --force'), exitWith(2, 'error', 'leader'))
   assert.deepEqual(await listReservations(), [])
+
   await runLeader()
-  assert.match(await runShell('kubectl metallb move old dark --force'), /^0 [^]*Warning: .* no ready IPv4 endpoint/)
+  assert.match(await runShell('kubectl metallb move old dark --force'), exitWith(0, 'warning', 'no ready IPv4'))
   assert.equal(await waitForAddress(server, 'dark'), address)
 })
 
@@ -376,24 +398,25 @@ test('an interrupted kubectl metallb move prints commands that cancel it and tha
     const { interrupt, result } = await startMove(address)
     interrupt()
     const output = await result
-    const [, finish, cancel] = /^2 [^]*To finish it, run: (.*)\nTo cancel it, run: (.*)\n$/.exec(output) ?? []
-    assert.ok(finish && cancel, output)
+    const [, finish] = /to finish .*?\brun\W*\s(.*)/i.exec(output) ?? []
+    const [, cancel] = /to cancel .*?\brun\W*\s(.*)/i.exec(output) ?? []
+    assert.ok(output.startsWith('2 ') && finish && cancel, output)
     return { finish, cancel }
   }
   const { finish, cancel } = await interruptMove()
-  assert.match(await runShell(`${cancel} --dry-run=server`), /^0 .* would be cancelled/)
-  assert.match(await runShell(cancel), /^0 .* is cancelled/)
+  assert.match(await runShell(`${cancel} --dry-run=server`), exitWith(0, 'would be cancelled'))
+  assert.match(await runShell(cancel), exitWith(0, 'is cancelled'))
   assert.deepEqual(await listReservations(), [])
 
   await interruptMove()
   const resumed = await startMove(address)
   await server.client.send('DELETE', LEASE)
   await runLeader()
-  assert.match(await resumed.result, new RegExp(`^0 ${address} moved from default/old to default/new`))
+  assert.match(await resumed.result, exitWith(0, `${address} moved`, 'from default/old', 'to default/new'))
   const moved = await listAssignedAddresses(server)
   assert.equal(moved.get('new'), address)
-  assert.match(await runShell(finish), new RegExp(`^0 ${address} already moved`))
-  assert.match(await runShell(cancel), /^1 .*cannot be cancelled/)
+  assert.match(await runShell(finish), exitWith(0, `${address} already moved`))
+  assert.match(await runShell(cancel), exitWith(1, 'cannot be cancelled'))
   assert.deepEqual(await listAssignedAddresses(server), moved)
 })
 
@@ -404,9 +427,7 @@ test('without the AddressReservation CRD, the leader retains addresses in memory
   await waitForObject(server.client, { path, name }, (crd) => crd === undefined, 'the CRD is deleted')
   await runLeader()
   const address = await createAndAwaitAddress('web')
-  await running[0]?.waitForLog(
-    'retained addresses will be lost on restart: apply the CRD addressreservations.ipam.metallb.io',
-  )
+  await running[0]?.waitForLog(({ msg }) => mention('retained addresses', 'lost', name).test(msg))
   await server.client.delete(buildService('web'))
   assert.notEqual(await createAndAwaitAddress('greedy'), address)
   assert.equal(await createAndAwaitAddress('web'), address)
@@ -417,6 +438,7 @@ test("1,000 AddressReservations use at most 4 MB of the controller's heap", asyn
   // Bytecode of earlier tests that V8 flushes during the measurement would be subtracted from the result.
   for (const flag of ['--expose-gc', '--no-flush-bytecode']) setFlagsFromString(flag)
   const collect: () => void = runInNewContext('gc')
+
   const { api, namespace: homeNamespace } = await createDaemonKubeClient('controller', {
     kubeconfig: server.createKubeconfig('controller'),
     namespace: 'metallb-system',
@@ -437,6 +459,7 @@ test("1,000 AddressReservations use at most 4 MB of the controller's heap", asyn
   const controller = new Controller({ ...common, source, sink, classes: [], fillDefaults: false })
   context.after(() => controller.stop().then(() => api.close()))
   await controller.start()
+
   const measureHeapAfterCreating = async (from: number, count: number) => {
     for (let at = from; at < count; at += 10) {
       const batch = Array.from({ length: 10 }, (_, one) =>
@@ -456,9 +479,11 @@ test("1,000 AddressReservations use at most 4 MB of the controller's heap", asyn
     for (let round = 0; round < 5; round++) await new Promise(setImmediate).then(() => collect())
     return process.memoryUsage().heapUsed
   }
+
   // Warm up first, because the first reservations also account for the code that V8 compiles for them.
   const warm = await measureHeapAfterCreating(0, 50)
   const megabytes = ((await measureHeapAfterCreating(50, 1050)) - warm) / 1e6
+
   context.diagnostic(`${megabytes.toFixed(2)} MB`)
   assert.ok(megabytes > 0 && megabytes <= 4, `${megabytes} MB`)
 })

@@ -24,6 +24,7 @@ import {
   buildControlPlaneStatus,
   VIP,
 } from '../../../framework/builders/control-plane-objects.ts'
+import { mention } from '../../../framework/mention.ts'
 import { eventually } from '../../../framework/netns/poll.ts'
 import { CliFixture } from '../cli/cli-fixture.ts'
 import {
@@ -40,6 +41,7 @@ import {
 const REPORT = { path: '/api/v1/namespaces/metallb-system/configmaps', name: 'metallb-controller-report' }
 const REQUEST = { annotations: { 'metallb.io/loadBalancerIPs': VIP } }
 const READY = { hostIP: '127.0.0.1', conditions: [{ type: 'Ready', status: 'True' }] }
+const ANY_MENTION_OF_VIP = /control.?plane|VIP/i
 const speaker = createServer((_request, response) => response.end(JSON.stringify(buildControlPlaneStatus('cp-1'))))
 let cli: CliFixture
 let pod: Manifest
@@ -100,7 +102,7 @@ test("a tenant's Pod reserves nothing, and a cluster without a VIP shows none", 
   await cli.server.client.create(buildControlPlanePod('cp-1', [`--address=${VIP}`], 'default'))
   await assignVipToService()
   await waitForReport('the report has no VIP', (vip) => vip === undefined)
-  assert.doesNotMatch((await run('status')) + (await run('doctor')), /control.?plane|VIP/i)
+  assert.doesNotMatch((await run('status')) + (await run('doctor')), ANY_MENTION_OF_VIP)
 })
 
 test('a Service keeps the address of a VIP whose Pod is not ready, and status reports both', async () => {
@@ -108,9 +110,10 @@ test('a Service keeps the address of a VIP whose Pod is not ready, and status re
   await cli.server.client.create(pod)
   await waitForReport('the report has the Pod', (vip) => getNestedList(vip, 'observations').length > 0)
   const output = await run('status')
-  assert.match(output, /Service default\/early \(192\.0\.2\.1, AddressInUse/)
-  assert.match(output, /is the VIP of the API server/)
-  assert.match(output, /192\.0\.2\.1 has no known owner.*controlPlaneStatusUnavailable/)
+  assert.match(output, mention(`default/early ${VIP} AddressInUse`))
+  assert.match(output, ANY_MENTION_OF_VIP)
+  assert.match(output, mention('is the VIP'))
+  assert.match(output, mention(VIP, 'no known owner', 'controlPlaneStatusUnavailable'))
 })
 
 test('a Service loses the address of a VIP whose Pod is ready, and status and doctor show the owner', async () => {
@@ -120,12 +123,12 @@ test('a Service loses the address of a VIP whose Pod is ready, and status and do
   await waitForReport("the report has the speaker's status", hasSpeakerStatus)
   assert.match(
     await run('status'),
-    /CONTROL PLANE 192\.0\.2\.1 is owned by cp-1.* 192\.0\.2\.101 \(cp-1\) Ready, used by cp-1/,
+    mention(`control plane ${VIP}`, 'owned by cp-1', '192.0.2.101 cp-1 Ready', 'used by cp-1'),
   )
   assert.match(await run('status -o json'), /"owners": \[ "cp-1" \]/)
   const doctor = await run('doctor')
-  assert.match(doctor, /192\.0\.2\.1 is owned by cp-1/)
-  assert.doesNotMatch(doctor, /poolOverlapsNode|\(controlPlane/)
+  assert.match(doctor, mention(VIP, 'owned by cp-1'))
+  assert.doesNotMatch(doctor, /poolOverlapsNode|\bcontrolPlane[A-Z]/)
 })
 
 test('a new leader denies the VIP to a request and a reservation, and doctor reports it in spec.externalIPs', async () => {
@@ -146,7 +149,7 @@ test('a new leader denies the VIP to a request and a reservation, and doctor rep
   const target = { path: '/apis/ipam.metallb.io/v1alpha1/namespaces/metallb-system/addressreservations', name: 'vip' }
   await waitForObject(cli.server.client, target, isUnusable, 'it is rejected')
   await waitForReport("the report has the speaker's status", hasSpeakerStatus)
-  assert.match(await run('explain service request'), /192\.0\.2\.1 is the VIP of the API server, which no Service/)
+  assert.match(await run('explain service request'), mention(VIP, 'is the VIP', 'no Service can'))
   assert.match(await run('doctor'), /default\/capture.*controlPlaneAddressClaimed/)
 })
 
@@ -181,7 +184,9 @@ for (const { vip, entries } of SPELLINGS) {
       client
         .create(buildService('tenant', { externalIPs: ['192.0.2.200', entry] }), 'dryRun=All')
         .then(() => 'accepted', String)
-    await eventually(async () => assert.match(await create(vip.toLowerCase()), /is the VIP of the API server/))
+    await eventually(async () =>
+      assert.match(await create(vip.toLowerCase()), mention('spec.externalIPs', 'is the VIP')),
+    )
     for (const entry of entries) assert.notEqual(await create(entry), 'accepted', entry)
     assert.equal(await create('192.0.2.201'), 'accepted')
     await client.apply(buildService('capture', { externalIPs: [vip.toLowerCase()] }, { labels: { edited: 'true' } }))

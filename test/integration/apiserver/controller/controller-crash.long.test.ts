@@ -99,6 +99,7 @@ test(`allocations stay consistent across ${KILL_COUNT} controller kills at rando
   const randomInt = createSeededRandom(seed)
   const present = new Map<string, number>()
   let known = new Map<string, string>()
+
   const mutateService = async () => {
     const name = `s${randomInt(POOL_SIZE + 4)}`
     if (randomInt(3) > 0 || !present.has(name)) {
@@ -111,6 +112,7 @@ test(`allocations stay consistent across ${KILL_COUNT} controller kills at rando
     present.delete(name)
     known.delete(name) // A later Service with this name is a different object.
   }
+
   for (let kill = 1; kill <= KILL_COUNT; kill++) {
     const controller = startController(server.createKubeconfig('controller'))
     // Kill some controllers during startup and others while they are leading.
@@ -120,8 +122,10 @@ test(`allocations stay consistent across ${KILL_COUNT} controller kills at rando
       await mutateService()
       if (randomInt(2) === 0) await sleep(randomInt(15))
     }
+
     await controller.kill()
     await deleteLease()
+
     const addresses = await listAssignedAddresses(server)
     assertValidAllocations(addresses, POOL_SIZE, `kill ${kill}`)
     for (const [name, ip] of known) {
@@ -129,6 +133,7 @@ test(`allocations stay consistent across ${KILL_COUNT} controller kills at rando
     }
     known = new Map([...addresses].filter(([name, ip]) => ip !== '' && present.has(name)))
   }
+
   const last = await startLeader(server.createKubeconfig('controller'))
   const addresses = await waitForAllAssigned(server, POOL_SIZE)
   assertValidAllocations(addresses, POOL_SIZE, 'at the end')

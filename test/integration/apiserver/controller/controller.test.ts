@@ -80,11 +80,13 @@ beforeEach(async () => {
 
 test('the controller writes address, annotation and condition of a new Service in one patch and records one event', async () => {
   const since = server.readAuditEvents().length
+
   await server.client.create(buildService('web'))
   assert.equal(await waitForAddress(server, 'web'), '192.0.2.1')
   const web = await server.client.get(`${SERVICES_PATH}/web`)
   assert.equal(web.metadata.annotations?.[POOL_ANNOTATION], 'a')
   assert.equal(formatCondition(web), 'True Assigned')
+
   // Filter by source, because the API server may record its own events about the cluster IP.
   const selector = encodeURIComponent(`involvedObject.uid=${web.metadata.uid},source=metallb-controller`)
   await sleep(QUIET_MS)
@@ -98,6 +100,7 @@ test('the controller writes address, annotation and condition of a new Service i
     ]),
     [['Normal', 'IPAllocated', 'Assigned IP ["192.0.2.1"]', 'metallb-controller']],
   )
+
   // The writes are concurrent, so the audit log may have them in any order.
   const writes = listControllerWrites(server, since).map((write) => write.split(' ').slice(0, 2).join(' '))
   assert.deepEqual(writes.toSorted(), ['create events', 'patch ipaddresspools', 'patch services'])
@@ -154,6 +157,8 @@ test('the controller preserves Service conditions that other controllers wrote',
   const path = `${SERVICES_PATH}/web/status`
   const body = { status: { conditions: [other] } }
   await server.client.request('PATCH', path, { body, type: 'application/strategic-merge-patch+json' })
+
+  // Make the controller write the status again.
   await server.client.apply(buildService('web', {}, { annotations: { 'metallb.io/loadBalancerIPs': '192.0.2.3' } }))
   const target = { path: SERVICES_PATH, name: 'web' }
   const web = await waitForObject(
@@ -162,6 +167,7 @@ test('the controller preserves Service conditions that other controllers wrote',
     (seen) => getIngressIp(seen) === '192.0.2.3',
     'web has the requested address',
   )
+
   assert.match(JSON.stringify(getNestedField(web, 'status', 'conditions')), /example\.com\/Ready/)
   assert.equal(formatCondition(web), 'True Assigned')
 })

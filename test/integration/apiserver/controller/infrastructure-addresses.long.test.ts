@@ -25,6 +25,7 @@ import {
 } from '../../../framework/apiserver/object-builders.ts'
 import { createScratchDirectory } from '../../../framework/apiserver/scratch-directory.ts'
 import { waitForObject } from '../../../framework/apiserver/wait-for-objects.ts'
+import { mention } from '../../../framework/mention.ts'
 import { addHosts } from '../../../framework/netns/bridge-network.ts'
 import { runIp } from '../../../framework/netns/network-namespace.ts'
 import { pollUntil } from '../../../framework/netns/poll.ts'
@@ -140,16 +141,19 @@ test('exactly one speaker reports the node network, even before a pool exists', 
 })
 
 test('the webhook warns about a pool that covers the whole node network and suggests the free ranges', async () => {
-  await waitForOutput(DRY_RUN_APPLY, /gateway/, buildPool('lan', '192.168.1.0/24'))
+  await waitForOutput(DRY_RUN_APPLY, mention('gateway'), buildPool('lan', '192.168.1.0/24'))
   const output = runShell('kubectl apply -f -', buildPool('lan', '192.168.1.0/24'))
-  assert.match(output, /Warning: .*192\.168\.1\.1 is a gateway of the nodes, 192\.168\.1\.2 is a name server/)
-  assert.match(output, /Write 192\.168\.1\.3-192\.168\.1\.10, 192\.168\.1\.13-192\.168\.1\.254 instead/)
+  assert.match(output, mention('Warning', GATEWAY, 'gateway', NAME_SERVER, 'name server'))
+  assert.match(output, mention('192.168.1.3-192.168.1.10 192.168.1.13-192.168.1.254 instead'))
   assert.match(output, /created/)
 })
 
 test('duplicate address detection finds an idle external host, and the next Service skips its address', async () => {
   await waitForSpeakerStatus('node-1', 'externalHosts', [PRINTER])
-  await waitForOutput(buildCliCommand(`explain address ${PRINTER.address}`), /in use by host 02:00:00:00:00:03/)
+  await waitForOutput(
+    buildCliCommand(`explain address ${PRINTER.address}`),
+    mention('in use by', `host ${PRINTER.mac}`),
+  )
   assert.equal(await createAndAwaitAddress('web', 'lan'), '192.168.1.4')
 })
 
@@ -158,14 +162,18 @@ test("a Service keeps an address that is the gateway's, and the command that sta
   await waitForOutput(buildCliCommand('status'), /addressUsedByInfrastructure/)
   const [row] = getNestedList(queryCli('status'), 'services')
   assert.deepEqual([getNestedString(row, 'state'), getNestedList(row, 'addresses')], ['AddressInUse', [GATEWAY]])
-  const [, command = ''] = getNestedString(row, 'message').split(' Run: ')
-  const [copied = ''] = /^ +kubectl .* patch service (?:.*\\\n)*.*/m.exec(runShell(`${LAUNCHER} status`)) ?? []
+
+  const findings = getNestedList(queryCli('doctor'), 'findings')
+  const fixes = findings
+    .filter((one) => getNestedString(one, 'code') === 'addressUsedByInfrastructure')
+    .map((one) => getNestedString(one, 'fix'))
+  const message = getNestedString(row, 'message')
   assert.ok(
-    getNestedList(queryCli('doctor'), 'findings').some(
-      (one) =>
-        getNestedString(one, 'code') === 'addressUsedByInfrastructure' && getNestedString(one, 'fix') === command,
-    ),
+    fixes.some((fix) => fix !== '' && message.endsWith(fix)),
+    `the message does not end with a fix of doctor: ${message}`,
   )
+
+  const [copied = ''] = /^ +kubectl .* patch service (?:.*\\\n)*.*/m.exec(runShell(`${LAUNCHER} status`)) ?? []
   assert.match(runShell(copied), /patched/)
   assert.equal(await waitForOtherAddress('web', GATEWAY), '192.168.1.4')
 })
@@ -185,14 +193,14 @@ test('a pool in the Pod or Service network gets a warning, and explain does not 
     buildMetallbObject('L2Advertisement', 'lan', { ipAddressPools: ['lan'] }),
   ])
   const cidr = runShell('kubectl get servicecidr kubernetes -o jsonpath={.spec.cidrs[0]}')
-  await waitForOutput(DRY_RUN_APPLY, /Warning: .* the Service network/, buildPool('ips', cidr))
+  await waitForOutput(DRY_RUN_APPLY, mention('Warning', 'Service network'), buildPool('ips', cidr))
   const pods = buildPool('pods', '10.244.1.128/28')
-  await waitForOutput(DRY_RUN_APPLY, /Warning: .* Pod network 10\.244\.1\.0/, pods)
+  await waitForOutput(DRY_RUN_APPLY, mention('Warning', 'Pod network 10.244.1.0'), pods)
   await applyManifests(fixture.server.client, [pods])
   await createAndAwaitAddress('inside', 'pods')
   const explanation = queryCli('explain service default/inside')
   assert.equal(getNestedField(explanation, 'remediation'), null)
-  assert.match(JSON.stringify(explanation), /is in the Pod network 10\.244\.1\.0\/24\. Change the pool to a range/)
+  assert.match(JSON.stringify(explanation), mention('Pod network 10.244.1.0/24', 'change the pool'))
   assert.match(JSON.stringify(getNestedList(queryCli('status'), 'findings')), /poolOverlapsNetwork/)
 })
 

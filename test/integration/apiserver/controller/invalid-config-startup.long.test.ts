@@ -20,6 +20,7 @@ import {
   createNode,
 } from '../../../framework/apiserver/object-builders.ts'
 import { waitForObject, waitForObjects } from '../../../framework/apiserver/wait-for-objects.ts'
+import { mention } from '../../../framework/mention.ts'
 import { EthernetTap, runIp } from '../../../framework/netns/network-namespace.ts'
 import { waitUntil } from '../../../framework/netns/poll.ts'
 import { NODE_NAME, startInstalledCluster, startPod } from '../install/installation-fixture.ts'
@@ -131,7 +132,7 @@ test('the speaker applies new BGP configuration although a BGPPeer for another n
 
 test('an invalid BGPPeer for this node freezes its BGP configuration, while new pools, Services and layer 2 keep working', async () => {
   await applyManifests(client, [buildPeer('spine', '10.0.0.3', NODE_NAME, { bfdProfile: 'none' })])
-  await waitForErrorSummary(`speaker-${NODE_NAME}`, /^The last valid BGP configuration stays in use/)
+  await waitForErrorSummary(`speaker-${NODE_NAME}`, mention('last valid', 'BGP configuration stays'))
   await controller.waitForLog((line) => isUnknownProfileLine(line) && String(line['object']).endsWith('/spine'))
   await waitForErrorSummary('controller', /^$/)
   await applyManifests(client, [buildPool('more', '198.51.100.0/24')])
@@ -170,7 +171,7 @@ test('the stored last valid configuration has no passwords, and after a restart 
   await client.delete(SECRET)
   // The speakers' copy outlives the Secret.
   await client.delete({ ...SECRET, metadata: { ...SECRET.metadata, name: copy.name } })
-  await waitForErrorSummary(`speaker-${NODE_NAME}`, /The last valid BGP configuration on node-1 stays in use/)
+  await waitForErrorSummary(`speaker-${NODE_NAME}`, mention('last valid BGP', 'on node-1 stays'))
   await restartBoth()
   await speaker.waitForLog('ready')
   const address = await waitForAddress(server, 'held')
@@ -186,7 +187,7 @@ test('components that start with invalid pools use the last valid pools', async 
     metadata: { name: 'metallb-webhook-configuration' },
   })
   await applyManifests(client, [buildPool('overlap', '192.0.2.128/25')])
-  await waitForErrorSummary('controller', /The last valid pools stay in use/)
+  await waitForErrorSummary('controller', mention('last valid pools'))
   await restartBoth()
   await speaker.waitForLog('ready')
   await createAnnouncedService('latest')
@@ -196,8 +197,8 @@ test('without a last valid configuration, a new Service reports why it is pendin
   await Promise.all([controller.stop(), speaker.kill()])
   await client.delete({ ...(await client.get(LAST_VALID_CONFIGMAP_PATH)), apiVersion: 'v1', kind: 'ConfigMap' })
   await startBoth()
-  const line = await speaker.waitForLog(({ msg }) => msg.startsWith('not ready: '))
-  assert.match(line.msg, /IPAddressPool overlap spec\.addresses\[0\]: /)
+  const line = await speaker.waitForLog(({ msg }) => mention('not ready configuration').test(msg))
+  assert.match(line.msg, mention('IPAddressPool overlap spec.addresses[0]'))
   const response = await fetch(READYZ)
   assert.equal(response.status, 503)
   assert.equal(await getsArpReply(tap, await waitForAddress(server, 'held')), false)

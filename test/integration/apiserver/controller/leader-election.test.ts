@@ -92,11 +92,13 @@ test('with a Lease of 4 s, one of three controllers leads, and another takes ove
   await server.client.create(buildService('web'))
   const ip = await waitForAddress(server, 'web')
   await sleep(2500)
+
   const since = performance.now()
   await first.kill()
   await server.client.create(buildService('late'))
   await waitForAddress(server, 'late')
   const afterCrashMs = performance.now() - since
+
   const second = await Promise.any(others.map(async (other) => (await other.waitForLog('leading'), other)))
   const third = others.find((other) => other !== second)
   assert.ok(third)
@@ -108,6 +110,7 @@ test('with a Lease of 4 s, one of three controllers leads, and another takes ove
     false,
     'only one controller leads',
   )
+
   context.diagnostic(`take-over ${(afterCrashMs / 1000).toFixed(1)} s after a kill`)
   assert.ok(afterCrashMs <= MAX_CRASH_TAKEOVER_MS, `took over ${afterCrashMs} ms after a kill`)
   assert.equal((await listAssignedAddresses(server)).get('web'), ip)
@@ -121,10 +124,12 @@ test('a crashed leader that restarts in the same Pod reacquires the Lease ahead 
   const container = { launcher: join(dist, 'metallb'), env: { METALLB_NODE: process.execPath } }
   const flags = [...NAMESPACE_FLAGS, '--pod-name', pod.name]
   const start = () => startController(server.createKubeconfig('controller'), flags, container)
+
   let current = start()
   running.push(current)
   await current.waitForLog('leading')
   const other = await runStandby()
+
   for (const name of ['first', 'second', 'third']) {
     await sleep(1200) // The leader renews the Lease during this time.
     await current.kill()
@@ -135,6 +140,7 @@ test('a crashed leader that restarts in the same Pod reacquires the Lease ahead 
     await waitForAddress(server, name)
     context.diagnostic(`${(performance.now() - since).toFixed(0)} ms after its start`)
   }
+
   const leadingLine = await current.waitForLog('leading') // It logs this once it has reconciled all existing Services.
   assert.deepEqual([leadingLine['leader'], getObservedLeaders(other)[0]], [pod.name, pod.name])
   assert.deepEqual([current, other].map(hasLed), [true, false])
@@ -162,20 +168,26 @@ test('a late write from a paused former leader is corrected, and the former lead
   await runStandby(other.kubeconfig)
   const second = running[1]
   assert.ok(second)
+
+  // The first leader gives z the first address, but its write hangs.
   const sent = slow.hold(isWriteOf('z'))
   await sleep(1000 - (Date.now() % 1000)) // Give both Services the same creation timestamp, so that a sorts first.
   await server.client.create(buildService('z'))
   await sent
   await sleep(300) // Let the pool counters, which are sent in parallel, arrive.
+
+  // The second leader sees that address as free, and gives it to a.
   first.pause()
   await server.client.create(buildService('a'))
   const held = other.hold(isWriteOf('z'))
   await second.waitForLog('leading', MAX_CRASH_TAKEOVER_MS)
   assert.equal(await waitForAddress(server, 'a'), '192.0.2.1')
   await held
+
   slow.release()
   const target = { path: SERVICES_PATH, name: 'z' }
   await waitForObject(server.client, target, (z) => getIngressIp(z) === '192.0.2.1', 'the late write lands')
+
   const since = performance.now()
   other.release()
   await waitForObject(server.client, target, (z) => getIngressIp(z) === '192.0.2.2', 'z gets another address')
@@ -186,6 +198,8 @@ test('a late write from a paused former leader is corrected, and the former lead
     '192.0.2.1',
     'the earlier holder keeps the address',
   )
+
+  // The former leader resumes.
   const written = slow.forwarded.filter((request) => !request.startsWith('GET')).length
   await server.client.create(buildService('later'))
   first.resume()
@@ -309,9 +323,11 @@ test('a Service that claims a port of another Service on a shared address while 
     ['web', '192.0.2.1'],
   ])
   assert.deepEqual(await waitForAllAssigned(server, 2), shared)
+
   await first.kill()
   await server.client.apply(buildSharingService('greedy', 81, 80))
   await runLeader()
+
   const target = { path: SERVICES_PATH, name: 'greedy' }
   await waitForObject(
     server.client,

@@ -25,6 +25,7 @@ test('the controller rejects an oversized Service until it shrinks, and preserve
     ...buildRbacManifests('metallb-system'),
     buildPool('a', '192.0.2.1/32'),
   ])
+
   const labels = Object.fromEntries(Array.from({ length: 200 }, (_, at) => [`k${at}`, 'v']))
   await client.apply(buildService('web', {}, { labels }))
   const conditions = Array.from({ length: 40 }, (_, at) => ({
@@ -37,6 +38,7 @@ test('the controller rejects an oversized Service until it shrinks, and preserve
   await client.request('PUT', `${SERVICES_PATH}/web/status`, {
     body: { ...(await client.get(`${SERVICES_PATH}/web`)), status: { conditions } },
   })
+
   const controller = await startLeader(server.createKubeconfig('controller'))
   try {
     const target = { path: SERVICES_PATH, name: 'web' }
@@ -46,8 +48,11 @@ test('the controller rejects an oversized Service until it shrinks, and preserve
       (web) => formatCondition(web) === 'False ObjectTooLarge',
       'the Service reports ObjectTooLarge',
     )
+
+    // Without its labels, the Service is small enough.
     await client.apply(buildService('web'))
     assert.equal(await waitForAddress(server, 'web'), '192.0.2.1')
+
     const web = await client.get(`${SERVICES_PATH}/web`)
     const foreignConditions = getNestedList(web, 'status', 'conditions').filter(
       (one) => getNestedString(one, 'reason') === 'Large',

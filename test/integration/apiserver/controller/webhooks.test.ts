@@ -334,6 +334,7 @@ async function testControllerFailures(t: TestContext): Promise<void> {
       assert.ok(leader)
       const others = pods.filter((pod) => pod !== leader)
       await waitForCertificateInSync()
+
       const failures: { message: string; begunAtMs: number; atMs: number }[] = []
       let calls = 0
       const ended = new AbortController()
@@ -348,6 +349,7 @@ async function testControllerFailures(t: TestContext): Promise<void> {
       const waitForMoreCalls = (more: number, enough = calls + more) => waitFor(async () => calls >= enough)
       await waitForMoreCalls(50)
       assert.ok(failures.length === 0, failures[0]?.message)
+
       const killedAtMs = performance.now()
       await leader.program.kill()
       await waitForMoreCalls(50)
@@ -359,6 +361,7 @@ async function testControllerFailures(t: TestContext): Promise<void> {
       await waitForMoreCalls(50)
       ended.abort()
       await Promise.all(calling)
+
       context.diagnostic(`${calls} calls, of which ${failures.length} failed`)
       for (const { message, begunAtMs, atMs } of failures) {
         assert.ok(
@@ -368,6 +371,7 @@ async function testControllerFailures(t: TestContext): Promise<void> {
         )
         assert.ok(atMs < takeoverAtMs, `a call failed after the takeover: ${message}`)
       }
+
       for (const other of others) assert.equal(await other.getReadinessStatus(), 200)
       pods.splice(pods.indexOf(leader), 1)
       await leader.stop()

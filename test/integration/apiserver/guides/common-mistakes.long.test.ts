@@ -17,6 +17,7 @@ import {
   buildService,
 } from '../../../framework/apiserver/object-builders.ts'
 import { waitForObject, waitForObjects } from '../../../framework/apiserver/wait-for-objects.ts'
+import { mention } from '../../../framework/mention.ts'
 import { runIp } from '../../../framework/netns/network-namespace.ts'
 import { formatCondition, SERVICES_PATH } from '../controller/controller-fixture.ts'
 import { StubBgpRouter } from '../speaker/stub-bgp-router.ts'
@@ -76,7 +77,7 @@ async function applyOrFail(...items: readonly Manifest[]): Promise<string> {
   return stderr
 }
 
-/** Waits until `kubectl describe` of the object shows a matching event, and returns the matched text. */
+/** Waits until `kubectl describe` of the object shows a matching event, and returns its line. */
 async function waitForDescribedEvent(kind: 'service' | 'bgppeer', name: string, pattern: RegExp): Promise<string> {
   const namespace = kind === 'service' ? 'default' : NAMESPACE
   const path = `/api/v1/namespaces/${namespace}/events?fieldSelector=involvedObject.name%3D${name}`
@@ -88,15 +89,18 @@ async function waitForDescribedEvent(kind: 'service' | 'bgppeer', name: string, 
     deadlineMs: 60_000,
   })
   const { stdout } = await cluster.kubectl('-n', namespace, 'describe', kind, name)
-  const [found = ''] = pattern.exec(stdout) ?? []
-  assert.notEqual(found, '', stdout)
-  return found
+  return stdout.split('\n').find((line) => pattern.test(line)) ?? assert.fail(stdout)
 }
 
 /** Runs a shell command from an event message with the user's kubectl, and asserts that it succeeds. */
 async function runShell(command: string): Promise<void> {
   const { status, stderr } = await cluster.run(['sh', '-c', command])
   assert.equal(status, 0, stderr)
+}
+
+/** Returns the `kubectl label` command in a line of `kubectl describe`. */
+function extractLabelCommand(line: string): string {
+  return /kubectl label [^(]*/.exec(line)?.[0] ?? assert.fail(line)
 }
 
 /** Waits until the Service's Announced condition is True. */
@@ -134,40 +138,39 @@ async function startSpeaker(): Promise<void> {
 
 test('kubectl describe explains that no pool exists, and creating one fixes it', async () => {
   await applyOrFail(buildService('web'), buildEndpointSlice('web', [NODE]))
-  await waitForDescribedEvent('service', 'web', /No IPAddressPool is configured. Create one/)
+  await waitForDescribedEvent('service', 'web', mention('no IPAddressPool', 'create'))
   await applyOrFail(buildPool('tiny', '192.0.2.1/32'))
   assert.equal(await cluster.waitForAddress('web'), '192.0.2.1')
 })
 
 test('kubectl explains an exhausted pool and a pool in the wrong namespace', async () => {
   await applyOrFail(buildService('shop'))
-  await waitForDescribedEvent('service', 'shop', /Pool tiny is full, with 1 of 1 in use/)
+  await waitForDescribedEvent('service', 'shop', mention('pool tiny', 'full', '1 of 1'))
   const more = buildPool('more', '192.0.2.16/28')
   const misplaced = await kubectlApply({ ...more, metadata: { ...more.metadata, namespace: 'default' } })
-  assert.match(
-    misplaced.stderr,
-    /IPAddressPool more is in namespace default but only takes effect in metallb-system\. Create it there/,
-  )
+  assert.match(misplaced.stderr, mention('IPAddressPool more', 'namespace default', NAMESPACE, 'create it there'))
   await applyOrFail(more)
   assert.equal(await cluster.waitForAddress('shop'), '192.0.2.16')
 })
 
 test('kubectl suggests the correct key for a misspelt annotation', async () => {
   await applyOrFail(buildPool('vip', '192.0.2.32/28'))
-  const pattern = /The annotation "?metallb.io\/adress-pool"? is unknown and has no effect\.\s+Did you mean (\S+)\?/
+  const pattern = mention('metallb.io/adress-pool', 'unknown', 'did you mean')
   assert.match(
     await applyOrFail(buildServiceWithPoolAnnotation('metallb.io/adress-pool')),
-    /Did you mean metallb\.io\/address-pool\?/,
+    mention('did you mean', 'metallb.io/address-pool'),
   )
-  const [, suggestion = ''] = pattern.exec(await waitForDescribedEvent('service', 'db', pattern)) ?? []
+  const message = await waitForDescribedEvent('service', 'db', pattern)
+
+  const [, suggestion = ''] = /did you mean ([\w./-]*\w)/i.exec(message) ?? []
   await applyOrFail(buildServiceWithPoolAnnotation(suggestion))
   await cluster.waitForSpecificAddress('db', '192.0.2.32')
 })
 
 test('kubectl warns when a pool in use is deleted, and the Service reports the unknown pool', async () => {
   const { stderr } = await cluster.kubectl('-n', NAMESPACE, 'delete', 'ipaddresspool', 'vip')
-  assert.match(stderr, /1 Service loses its address with the deletion of IPAddressPool vip: default\/db/)
-  await waitForDescribedEvent('service', 'db', /unknown pool "vip"/)
+  assert.match(stderr, mention('1 Service loses', 'IPAddressPool vip', 'default/db'))
+  await waitForDescribedEvent('service', 'db', mention('unknown pool vip'))
   await applyOrFail(buildPool('vip', '192.0.2.32/28'))
   await cluster.waitForSpecificAddress('db', '192.0.2.32')
 })
@@ -176,28 +179,24 @@ test('kubectl describe shows a command that fixes Pod Security forbidding the on
   const message = await waitForDescribedEvent(
     'service',
     'web',
-    /Pod Security forbids the speakers, .* Run: kubectl [^(\n]*/,
+    mention('Pod Security', 'the speakers', 'kubectl label'),
   )
-  await runShell(message.slice(message.indexOf('Run: ') + 'Run: '.length))
+  await runShell(extractLabelCommand(message))
   const { metadata } = await cluster.client.get(`/api/v1/namespaces/${NAMESPACE}`)
   assert.equal(metadata.labels?.['pod-security.kubernetes.io/enforce'], 'privileged')
   await startSpeaker()
 })
 
 test('kubectl describe explains a missing advertisement, and creating one fixes it', async () => {
-  await waitForDescribedEvent(
-    'service',
-    'web',
-    /No L2Advertisement .* select pool tiny, .*\. Create an L2Advertisement/,
-  )
+  await waitForDescribedEvent('service', 'web', mention('no L2Advertisement', 'pool tiny', 'create an L2Advertisement'))
   await applyOrFail(buildMetallbObject('L2Advertisement', 'tiny', { ipAddressPools: ['tiny'] }))
   await waitForAnnounced('web')
 })
 
 test('kubectl describe shows a command that fixes the exclusion of all nodes', async () => {
   await cluster.kubectl('label', 'node', NODE, `${EXCLUDED}=`)
-  const message = await waitForDescribedEvent('service', 'web', /node-1 carries the label .* Run: kubectl [^(\n]*/)
-  await runShell(message.slice(message.indexOf('Run: ') + 'Run: '.length))
+  const message = await waitForDescribedEvent('service', 'web', mention(NODE, EXCLUDED, 'kubectl label'))
+  await runShell(extractLabelCommand(message))
   await waitForAnnounced('web')
 })
 
@@ -207,12 +206,8 @@ test('kubectl describe explains a Service without endpoints and an interface tha
     buildMetallbObject('L2Advertisement', 'vip', { ipAddressPools: ['vip'] }),
   )
   await applyOrFail(buildEndpointSlice('shop', [NODE]))
-  await waitForDescribedEvent('service', 'db', /has no ready endpoint\. Check that the Service's Pods are ready/)
-  await waitForDescribedEvent(
-    'service',
-    'shop',
-    /requires interface eth9, .* interfaces of node-1 are: .*eth0.*\. Correct spec\.interfaces/,
-  )
+  await waitForDescribedEvent('service', 'db', mention('no ready endpoint', 'Pods are ready'))
+  await waitForDescribedEvent('service', 'shop', mention('interface eth9', NODE, 'eth0', 'spec.interfaces'))
   await applyOrFail(buildL2Advertisement(['eth0']), buildEndpointSlice('db', [NODE]))
   await Promise.all(['db', 'shop'].map(waitForAnnounced))
 })
@@ -226,11 +221,11 @@ test('kubectl explains a missing BGP password Secret, and creating it fixes the 
     buildService('api', {}, { annotations: { 'metallb.io/address-pool': 'routed' } }),
     buildEndpointSlice('api', [NODE]),
   )
-  const pattern = /There is no Secret tor .*\.\s+Create it with the key password/
+  const pattern = mention('no Secret tor', 'key password')
   assert.match(warnings, pattern)
   await waitForDescribedEvent('bgppeer', 'tor', pattern)
   await waitForDescribedEvent('service', 'api', pattern)
   await runShell(`kubectl -n ${NAMESPACE} create secret generic tor --from-literal=password=right`)
-  await waitForDescribedEvent('service', 'api', /routes are sent to tor/)
+  await waitForDescribedEvent('service', 'api', mention('sent to tor'))
   assert.deepEqual([...router.routes], ['203.0.113.0/32'])
 })

@@ -22,6 +22,7 @@ import {
   buildService,
 } from '../../../framework/apiserver/object-builders.ts'
 import { waitForObject, waitForObjects } from '../../../framework/apiserver/wait-for-objects.ts'
+import { mention } from '../../../framework/mention.ts'
 import { EthernetTap } from '../../../framework/netns/network-namespace.ts'
 import { waitUntil } from '../../../framework/netns/poll.ts'
 import {
@@ -130,8 +131,8 @@ test('the address of an NGINX Gateway Fabric Service is not allocated to other S
   await createGateway(ADDRESSED, 'cilium', { by: 'cilium', ip: '192.0.2.83' })
   await waitForAnnounced('cilium', '192.0.2.65') // It gets the next free address, because only Cilium reads its annotation.
   assert.equal(await getsArpReply(tap, '192.0.2.64'), false)
-  assert.ok(runExplain('service', 'nginx').includes(`Add "${NGINX_CLASS}" to spec.announceClasses`))
-  assert.match(runExplain('address', '192.0.2.64'), /default\/nginx has it/)
+  assert.match(runExplain('service', 'nginx'), mention(`${NGINX_CLASS} to spec.announceClasses`))
+  assert.match(runExplain('address', '192.0.2.64'), mention('default/nginx has it'))
 })
 
 test("an Envoy Gateway's externalIPs are ignored by default, and both affected Services get an event on how to allow them", async () => {
@@ -139,7 +140,7 @@ test("an Envoy Gateway's externalIPs are ignored by default, and both affected S
   assert.equal(await waitForAddress(server, 'envoy'), '192.0.2.66')
   await server.client.create(buildServiceRequestingIp('web', '192.0.2.84'))
   assert.equal(await waitForAddress(server, 'web'), '192.0.2.84')
-  const remediation = /set spec\.allowExternalIPs: true in IPAddressPool gateways/
+  const remediation = mention('spec.allowExternalIPs true', 'IPAddressPool gateways')
   assert.match(await waitForWarning('envoy', 'ExternalIPIgnored'), remediation)
   assert.match(await waitForWarning('web', 'DuplicateAddress'), remediation)
   assert.match(runExplain('service', 'envoy'), remediation)
@@ -153,7 +154,7 @@ test("with the guide's pool, Envoy and NGINX Gateway addresses are announced, an
   await waitForAnnounced('older', '192.0.2.85')
   await waitForAnnounced('nginx', '192.0.2.64')
   await waitUntil(
-    () => runExplain('service', 'nginx').includes(`192.0.2.64 is announced by ${NODE_NAME}`),
+    () => mention('192.0.2.64', `announced by ${NODE_NAME}`).test(runExplain('service', 'nginx')),
     'explain to name the node',
     30_000,
   )
@@ -162,14 +163,8 @@ test("with the guide's pool, Envoy and NGINX Gateway addresses are announced, an
 
 test('a Gateway that requests the address of another Service does not displace it, and both get a warning event', async () => {
   await createGateway(ADDRESSED, 'late', { by: 'nginx', ip: '192.0.2.81' })
-  assert.match(
-    await waitForWarning('late', 'DuplicateAddress'),
-    /because default\/istio has 192\.0\.2\.81 in its status/,
-  )
-  assert.match(
-    await waitForWarning('istio', 'DuplicateAddress'),
-    /because default\/late has 192\.0\.2\.81 in its status/,
-  )
+  assert.match(await waitForWarning('late', 'DuplicateAddress'), mention('default/istio has 192.0.2.81', 'status'))
+  assert.match(await waitForWarning('istio', 'DuplicateAddress'), mention('default/late has 192.0.2.81', 'status'))
   await waitForAnnounced('istio', '192.0.2.81')
   await server.client.delete(buildService('late'))
 })

@@ -15,6 +15,7 @@ import { LAUNCHER, type MetallbProcess } from '../../../framework/apiserver/meta
 import { buildEndpointSlice, buildPool, buildService } from '../../../framework/apiserver/object-builders.ts'
 import { createScratchDirectory } from '../../../framework/apiserver/scratch-directory.ts'
 import { waitForObjects } from '../../../framework/apiserver/wait-for-objects.ts'
+import { mention } from '../../../framework/mention.ts'
 import { runIp } from '../../../framework/netns/network-namespace.ts'
 import { eventually } from '../../../framework/netns/poll.ts'
 import { GuideClusterFixture } from './guide-fixture.ts'
@@ -80,7 +81,7 @@ test('a controller with --port=7472 serves metrics by plain HTTP', async () => {
 })
 
 test("speakers form a memberlist with a user's key and MEMBERLIST_ variables, which --memberlist-debug shows", async () => {
-  const { details } = await speaker.program.waitForLog('memberlist is configured')
+  const { details } = await speaker.program.waitForLog(({ event }) => event === 'memberlistConfig')
   const settings = { ...MEMBERLIST_SETTINGS, bind: '192.0.2.11:7946' }
   assert.partialDeepStrictEqual(details, { ...settings, encryption: 'AES-GCM' })
   await eventually(async () => {
@@ -136,7 +137,7 @@ test('the Service of the high-availability example', async (t) => {
       await cluster.waitForConfigState('Invalid', 'IPAddressPool overlap spec.addresses[0]')
       await eventually(async () => {
         const { stdout } = await cluster.run([LAUNCHER, 'status', '-o', 'json'])
-        assert.match(stdout, /The last valid pools stay in use/)
+        assert.match(stdout, mention('last valid pools'))
       }, TIMEOUT_MS)
       await cluster.kubectlOrFail('-n', 'metallb-system', 'delete', 'ipaddresspool', 'overlap')
       await cluster.waitForConfigState('Valid')

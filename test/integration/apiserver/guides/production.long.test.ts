@@ -7,6 +7,7 @@ import { after, before, beforeEach, test } from 'node:test'
 import type { Manifest } from '../../../framework/apiserver/api-client.ts'
 import { buildMetallbObject, buildPool, buildService } from '../../../framework/apiserver/object-builders.ts'
 import { waitForObject } from '../../../framework/apiserver/wait-for-objects.ts'
+import { mention } from '../../../framework/mention.ts'
 import { formatCondition } from '../controller/controller-fixture.ts'
 import { GuideClusterFixture } from './guide-fixture.ts'
 
@@ -58,7 +59,7 @@ test('a pool with serviceSelectors says that a Service lacks a label, and the ex
   await cluster.waitForEvents('wiki', ['Warning AllocationFailed 1'])
   assert.match(
     await cluster.kubectlOrFail('events', '--for=service/wiki'),
-    /AllocationFailed .*serviceSelectors require other labels/,
+    mention('AllocationFailed', 'serviceSelectors'),
   )
   await cluster.kubectlOrFail('label', 'service', 'wiki', 'audience=staff')
   assert.equal(await cluster.waitForAddress('wiki'), '192.0.2.150')

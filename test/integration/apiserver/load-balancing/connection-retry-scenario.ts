@@ -2,6 +2,7 @@
 /** Tests connection retry on three nodes with kube-proxy, for dual-stack Services on Layer 2 and with BGP. */
 import assert from 'node:assert/strict'
 import type { TestContext } from 'node:test'
+import { mention } from '../../../framework/mention.ts'
 import { waitUntil } from '../../../framework/netns/poll.ts'
 import { createBalancingCluster } from './cluster.ts'
 import { formatNodeAddresses, occupyTable, runIn } from './network.ts'
@@ -87,13 +88,18 @@ export async function runRetryScenario(parent: TestContext, proxyMode: 'nftables
     async (t) => {
       const node = cluster.getNode(1)
       await occupyTable(t, node.name, 'metallb_retry')
-      await waitUntil(() => /"info".*cannot write its retry rules/.test(node.speakerLog), 'the rejection', POLLING)
+      const rejection = mention('cannot write', 'retry rules')
+      const listRejections = () => node.speakerLog.split('\n').filter((line) => rejection.test(line))
+      await waitUntil(() => listRejections().length > 0, 'the rejection', POLLING)
+
       const { services } = await Workload.create(t, cluster, { ...ORDINARY, podCounts: [1, 1, 0], pools: ['lan'] })
       const { ips } = services[0] ?? assert.fail()
       const isForwarded = async () => (await runIn(node.name, 'nft list set ip metallb services')).includes(ips[0])
       await waitUntil(isForwarded, 'the new Service in the forwarding table', POLLING)
+
       assert.doesNotMatch(node.speakerLog, /"level":"(warn|error)".*nftables/)
-      assert.equal(node.speakerLog.match(/cannot write its retry rules/g)?.length, 1)
+      assert.equal(listRejections().length, 1)
+      assert.match(listRejections().join(), /"level":"info"/)
       const metrics = await fetch(`http://${formatNodeAddresses(node.number)[0]}:7472/metrics`)
       assert.match(await metrics.text(), /^metallb_nftables_agent_up 1$/m)
     },

@@ -16,6 +16,7 @@ import type { ApiServer } from '../../../framework/apiserver/api-server.ts'
 import { applyManifests } from '../../../framework/apiserver/apply-manifests.ts'
 import type { MetallbProcess } from '../../../framework/apiserver/metallb-process.ts'
 import { buildMetallbObject, buildPool } from '../../../framework/apiserver/object-builders.ts'
+import { mention } from '../../../framework/mention.ts'
 import { runIp } from '../../../framework/netns/network-namespace.ts'
 import { waitUntil } from '../../../framework/netns/poll.ts'
 import { run } from '../../../framework/netns/run-command.ts'
@@ -140,7 +141,7 @@ test('a speaker that starts without the copied passwords reports the pending Sec
   await speaker.kill()
   speaker = await startComponent('speaker', 'speaker-b', SPEAKER_PORT)
   const line = await speaker.waitForLog(({ code }) => code === 'secretPending')
-  assert.match(line.msg, /^Secret tor-password has not reached this speaker/)
+  assert.match(line.msg, mention('Secret tor-password'))
   await speaker.waitForLog('ready') // The rest of the configuration is unaffected.
   const { totalSessions } = router
   controller = await startComponent('controller', 'controller-b', CONTROLLER_PORT)

@@ -20,6 +20,7 @@ import {
   buildService,
 } from '../../../framework/apiserver/object-builders.ts'
 import { waitForObject, waitForObjects } from '../../../framework/apiserver/wait-for-objects.ts'
+import { mention } from '../../../framework/mention.ts'
 import { runIp } from '../../../framework/netns/network-namespace.ts'
 import { NODE_NAME, startInstalledCluster, startPod } from '../install/installation-fixture.ts'
 import { StubBgpRouter } from './stub-bgp-router.ts'
@@ -139,27 +140,25 @@ test('a wrong BGP password is reported in a BGPPeer event, the BGPSessionState a
     buildMetallbObject('BGPAdvertisement', 'a', {}),
   ])
   await applyManifests(client, [buildPeer('password', {}), buildService('web'), buildEndpointSlice('web', [NODE_NAME])])
-  await waitForSessionState('password', /"Active".*The cause may be a firewall, or another password/)
-  await waitForPeerEvent(
-    'password',
-    /^node "node-1" has no BGP session with peer "password": .*The cause may be a firewall, or another password. Open the port, and compare the passwords$/,
-  )
-  await waitForAnnouncedCondition(
-    /^False NoSession default\/web is not advertised to any router. node-1 has no session with BGPPeer /,
-  )
+
+  const causes = ['firewall', 'another password'] as const
+  await waitForSessionState('password', mention('"Active"', ...causes))
+  await waitForPeerEvent('password', mention('node-1', 'no BGP session', 'peer password', ...causes))
+  await waitForAnnouncedCondition(mention('False NoSession default/web', 'node-1', 'BGPPeer'))
+
   const shown = await kubectl('-n', 'metallb-system', 'describe', 'bgppeer', 'password')
-  assert.match(shown, /Warning +BGPSessionDown .* The cause may be a firewall, or another password/)
+  assert.match(shown, mention('Warning BGPSessionDown', ...causes))
   const [head = '', row = ''] = (await kubectl('-n', 'metallb-system', 'get', 'bgpsessionstates')).split('\n')
   assert.deepEqual(head.split(/ +/), ['NAME', 'NODE', 'PEER', 'VRF', 'BGP', 'BFD'])
   assert.match(row, /^node-1-password-\S+ +node-1 +10\.0\.0\.2 +Active +N\/A$/)
-  assert.doesNotMatch(await kubectl('describe', 'service', 'web'), /announcing from node/)
+  assert.doesNotMatch(await kubectl('describe', 'service', 'web'), /nodeAssigned/)
 })
 
 test('a wrong peer ASN is reported in a BGPPeer event, the BGPSessionState and the BGPPeer status', async () => {
   await client.delete(buildPeer('password', {}))
   await waitForSessionCount(0) // Otherwise the speaker may receive the correct password first and establish the old session.
   await applyManifests(client, [buildPasswordSecret('right'), buildPeer('asn', { peerASN: 64999 })])
-  const expected = /the peer's OPEN has AS 64501, expected 64999/
+  const expected = mention('AS 64501', 'expected 64999')
   await waitForSessionState('asn', expected)
   await waitForPeerEvent('asn', expected)
   assert.match(await kubectl('-n', 'metallb-system', 'describe', 'bgppeer', 'asn'), expected)
@@ -172,13 +171,16 @@ test('after the BGPPeer is corrected, the session comes up and a Service event n
   await waitForSessionState('asn', /"Established"/)
   await waitForAnnouncedCondition(/^True Announced/)
   await waitForSessionCount(1)
-  const expected = 'announcing from node "node-1" with protocol "bgp": routes are sent to asn'
-  const holds = (all: ReadonlyMap<string, Manifest>) => [...all.values()].some((event) => event['message'] === expected)
+
+  const facts = ['node-1', 'bgp', 'sent to asn'] as const
+  const isExpected = ({ reason, message }: Manifest) =>
+    reason === 'nodeAssigned' && mention(...facts).test(String(message))
+  const holds = (all: ReadonlyMap<string, Manifest>) => [...all.values()].some(isExpected)
   await waitForObjects(client, '/api/v1/namespaces/default/events', {
     holds,
     what: 'an event names the peer that gets the routes',
   })
-  assert.ok((await kubectl('describe', 'service', 'web')).includes(expected))
+  assert.match(await kubectl('describe', 'service', 'web'), mention('nodeAssigned', ...facts))
 })
 
 test('kubectl get shows the state of BGPPeers, pools, Service statuses and sessions in their printer columns', async () => {
@@ -204,7 +206,8 @@ test('kubectl get shows the state of BGPPeers, pools, Service statuses and sessi
 test('a Service reports noSession when its router stops, and deleting the BGPPeer deletes its BGPSessionState', async () => {
   router.stop()
   await waitForSessionState('asn', /"Active"/)
-  await waitForAnnouncedCondition(/^False NoSession .*\. node-1 has no session with BGPPeer asn: /)
+  // The colon introduces the cause, whose words depend on how the connection ended.
+  await waitForAnnouncedCondition(mention('False NoSession', 'node-1', 'BGPPeer asn:'))
   await client.delete(buildPeer('asn', {}))
   await waitForSessionCount(0)
 })

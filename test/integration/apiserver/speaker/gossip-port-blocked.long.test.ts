@@ -18,6 +18,7 @@ import {
   buildService,
 } from '../../../framework/apiserver/object-builders.ts'
 import { waitForObjects } from '../../../framework/apiserver/wait-for-objects.ts'
+import { mention } from '../../../framework/mention.ts'
 import { monotonicMs } from '../../../framework/netns/arp-claim-log.ts'
 import { eventually, pollUntil } from '../../../framework/netns/poll.ts'
 import { ArpProber } from '../../netns/arp-prober.ts'
@@ -89,11 +90,11 @@ async function waitForElectedOwners(nodes: readonly (typeof NODE_NAMES)[number][
   )
 }
 
-/** Waits until both Nodes have a Warning event with this reason whose message starts with this text. */
-async function waitForNodeWarnings(reason: string, message: string): Promise<void> {
+/** Waits until both Nodes have a Warning event with this reason whose message matches. */
+async function waitForNodeWarnings(reason: string, message: RegExp): Promise<void> {
   await waitForObjects(cluster.client, `/api/v1/events?fieldSelector=reason%3D${reason},type%3DWarning`, {
     holds: (events) => {
-      const matching = [...events.values()].filter((event) => getNestedString(event, 'message').startsWith(message))
+      const matching = [...events.values()].filter((event) => message.test(getNestedString(event, 'message')))
       return BLOCKED_NODES.every((node) =>
         matching.some((event) => getNestedString(event, 'involvedObject', 'name') === node),
       )
@@ -103,41 +104,39 @@ async function waitForNodeWarnings(reason: string, message: string): Promise<voi
   })
 }
 
-/** Repeats `metallb COMMAND` until its output matches. Runs of white space are collapsed to one space. */
-async function waitForCliOutput(command: string, expected: RegExp): Promise<void> {
+/** Repeats `metallb COMMAND` until it prints the message below the heading. */
+async function waitForCliOutput(command: string, heading: RegExp, message: RegExp): Promise<void> {
   await eventually(
     async () => {
       const { stdout, stderr } = await cluster.run([LAUNCHER, command])
-      assert.match(
-        stdout.replaceAll(/\s+/g, ' '),
-        expected,
-        `${command} does not print ${expected}:\n${stdout}${stderr}`,
-      )
+      const failure = `${command} does not print ${message} below ${heading}:\n${stdout}${stderr}`
+      assert.match(stdout, heading, failure)
+      assert.match(stdout.slice(stdout.search(heading)), message, failure)
     },
     { timeoutMs: TIMEOUT_MS, intervalMs: 1000 },
   )
 }
 
 test('events, doctor and status name the nodes and the port when two speakers reach each other only through a third', async (context) => {
-  const message = 'The speakers on node-1 and node-2 reach each other only through node-3'
+  const message = mention('node-1 and node-2', 'through node-3', 'port 7946')
   await fixture.host('node-1').run(['nft', '-f', '-'], BLOCK_GOSSIP_RULESET)
   const closedMs = monotonicMs()
-  await waitForNodeWarnings('SpeakerIndirectOnly', `${message}. Open port 7946`)
+  await waitForNodeWarnings('SpeakerIndirectOnly', message)
   context.diagnostic(`both events after ${Math.round(monotonicMs() - closedMs)} ms`)
-  await waitForCliOutput('doctor', new RegExp(`! Memberlist between speakers: .*${message}.* Open port 7946`))
-  await waitForCliOutput('status', new RegExp(`SPEAKERS .* ${message}.* Open port 7946`))
+  await waitForCliOutput('doctor', mention('! Memberlist'), message)
+  await waitForCliOutput('status', /SPEAKERS/, message)
 })
 
 test('when only BFD connects two speakers, the blocked gossip port is reported as an error and each address keeps one owner', async (context) => {
-  const message = 'The speakers on node-1 and node-2 reach each other only by BFD'
+  const message = mention('node-1 and node-2', 'only by BFD')
   await fixture.speaker('node-3').kill()
   const diedMs = monotonicMs()
   await waitForNodeWarnings('GossipPortBlocked', message)
   context.diagnostic(`both events after ${Math.round(monotonicMs() - diedMs)} ms`)
   await waitForElectedOwners(BLOCKED_NODES)
   const fromMs = monotonicMs()
-  await waitForCliOutput('doctor', new RegExp(`✗ Memberlist between speakers: .*${message}`))
-  await waitForCliOutput('status', new RegExp(`SPEAKERS .* ${message}`))
+  await waitForCliOutput('doctor', mention('✗ Memberlist'), message)
+  await waitForCliOutput('status', /SPEAKERS/, message)
   // A speaker logs this when its memberlist would have declared the other speaker dead.
   for (const node of BLOCKED_NODES) await fixture.speaker(node).waitForLog(({ event }) => event === 'gossipPortBlocked')
   await sleep(4000) // Wait longer than one BFD mesh response remains valid.

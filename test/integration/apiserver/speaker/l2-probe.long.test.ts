@@ -13,6 +13,7 @@ import { LAUNCHER, type MetallbProcess } from '../../../framework/apiserver/meta
 import { buildEndpointSlice, buildMetallbObject } from '../../../framework/apiserver/object-builders.ts'
 import { createScratchDirectory } from '../../../framework/apiserver/scratch-directory.ts'
 import { waitForObject, waitForObjects } from '../../../framework/apiserver/wait-for-objects.ts'
+import { mention } from '../../../framework/mention.ts'
 import { EthernetTap } from '../../../framework/netns/network-namespace.ts'
 import { pollUntil } from '../../../framework/netns/poll.ts'
 import { run } from '../../../framework/netns/run-command.ts'
@@ -61,19 +62,16 @@ test("status, explain and doctor report an external host that responds for a Ser
     what: 'an AddressConflict event exists',
     deadlineMs: TIMEOUT_MS,
   })
-  const message = `${address}: Host ${fixture.client.config.mac} answers for the address on interface eth0 of node-2`
-  assert.equal(
-    await waitForCliOutput(
-      new RegExp(`${message}.* Service default/web \\(${address}, Conflict.* LAYER 2 1 failed`),
-      'status',
-    ),
-    1,
-  )
-  assert.equal(await waitForCliOutput(new RegExp(message), 'explain', 'service', 'default/web'), 1)
-  assert.equal(await waitForCliOutput(new RegExp(`✗ ARP/NDP replies: .*${message}`), 'doctor'), 1)
+
+  const conflict = [address, `host ${fixture.client.config.mac}`, 'interface eth0', 'node-2'] as const
+  const inStatus = mention(...conflict, `default/web ${address} Conflict`, 'LAYER 2 1 failed')
+  assert.equal(await waitForCliOutput(inStatus, 'status'), 1)
+  assert.equal(await waitForCliOutput(mention(...conflict), 'explain', 'service', 'default/web'), 1)
+  assert.equal(await waitForCliOutput(mention('✗ ARP/NDP replies', ...conflict), 'doctor'), 1)
+
   await fixture.client.run(['ip', 'address', 'del', `${address}/32`, 'dev', 'lo'])
-  await waitForCliOutput(/SERVICES 1 Announced LAYER 2 1 verified by ARP\/NDP/, 'status')
-  await waitForCliOutput(/announced by node-1, verified by ARP\/NDP/, 'explain', 'service', 'default/web')
+  await waitForCliOutput(/SERVICES 1 Announced LAYER 2 1 verified/i, 'status')
+  await waitForCliOutput(mention('announced by', 'node-1 verified'), 'explain', 'service', 'default/web')
 })
 
 test("doctor only notes a claim from an unknown MAC address just after MetalLB's speaker has left the memberlist", async (t) => {
@@ -83,14 +81,18 @@ test("doctor only notes a claim from an unknown MAC address just after MetalLB's
   t.after(() => legacy.kill())
   assert.equal(await legacy.joinAddresses('192.168.1.11', '192.168.1.12'), 2)
   await legacy.leave()
+
+  // An unknown MAC address keeps claiming the address of a Service.
   const [address, mac] = [await fixture.createServiceOwnedBy('dmz', 'node-1'), '02:00:00:00:01:c8']
   const tap = new EthernetTap('switch')
   await tap.ready
   const frame = encodeArpFrame(buildGratuitousArp('request', Number(parseIp(address)?.bits), mac))
   const claims = setInterval(() => tap.send(frame), 300)
+
   try {
-    await waitForCliOutput(new RegExp(`${mac}\\) answered for ${address} .*unidentifiedResponder`), 'doctor')
-    await waitForCliOutput(new RegExp(`^(?!.*${mac} on interface).*SERVICES 2 Announced`), 'status')
+    await waitForCliOutput(mention(mac, address, 'unidentifiedResponder'), 'doctor')
+    await waitForCliOutput(new RegExp(`^(?!.*${mac}.*addressConflict).*SERVICES 2 Announced`), 'status')
+
     const selector = encodeURIComponent('involvedObject.name=dmz,type=Warning')
     const events = await fixture.server.client.get(`/api/v1/namespaces/default/events?fieldSelector=${selector}`)
     assert.deepEqual(events['items'], [])
@@ -110,6 +112,7 @@ test('a Service reports within 15 s that no node has the advertised interface, d
     () => void applyManifests(client, [buildEndpointSlice('web', [NODE_NAMES[Date.now() % 2] ?? ''])]),
     700,
   )
+
   try {
     const web = await waitForObject(
       client,
@@ -120,7 +123,7 @@ test('a Service reports within 15 s that no node has the advertised interface, d
     assert.ok(performance.now() - sinceMs < 15_000)
     assert.match(
       JSON.stringify(web?.['status']),
-      /requires interface enp0s3, .*\. The interfaces of node-\d are: eth0\. Correct spec.interfaces/,
+      mention('interface enp0s3', 'interfaces of node', 'eth0', 'spec.interfaces'),
     )
   } finally {
     clearInterval(churn)

@@ -137,6 +137,7 @@ test('the speaker writes a ServiceBGPStatus with peers, node and owner Pod, and 
     buildPeer('tor', ROUTER.address, { peerPort: TOR_PORT }),
     buildPeer('elsewhere', '10.0.0.7', elsewhere),
   ])
+
   await applyManifests(client, [buildService('web'), buildEndpointSlice('web', [NODE_NAME])])
   const { metadata, status } = await waitForBgpStatus('web', 'tor')
   assert.match(metadata.name, /^bgp-/)
@@ -146,9 +147,11 @@ test('the speaker writes a ServiceBGPStatus with peers, node and owner Pod, and 
     'metallb.io/service-name': 'web',
     'metallb.io/service-namespace': 'default',
   })
+
   const pod = await client.get('/api/v1/namespaces/metallb-system/pods/speaker-a')
   const owner = { apiVersion: 'v1', kind: 'Pod', name: 'speaker-a', uid: pod.metadata.uid }
   assert.deepEqual(getNestedField(metadata, 'ownerReferences'), [owner])
+
   const event = await waitForEvent(EVENTS, 'web', 'nodeAssigned')
   const web = await client.get(`${SERVICES}/web`)
   assert.equal(getNestedField(event, 'involvedObject', 'uid'), web.metadata.uid)
@@ -209,19 +212,25 @@ test('the speaker keeps the ServiceBGPStatus objects of other nodes, deletes its
   ]) {
     await client.create(object)
   }
+
   await waitForNoBgpStatus('gone')
+
   await client.delete({ ...first, apiVersion: 'metallb.io/v1beta1', kind: 'ServiceBGPStatus' })
   await waitForObjects(client, buildStatusPath('web'), {
     holds: (all) =>
       all.size === 2 && !all.has(first.metadata.name) && [...all.values()].some((one) => formatPeers(one) === 'tor'),
     what: 'the status of this node is recreated next to that of the other node',
   })
+
+  // Without an endpoint, this node stops announcing.
   await client.delete(buildEndpointSlice('web', [NODE_NAME]))
   const names = await waitForObjects(client, buildStatusPath('web'), {
     holds: ({ size }) => size === 1,
     what: 'the status of this node is deleted',
   })
   assert.deepEqual([...names.keys()], ['bgp-theirs'])
+
+  // Restore the state for the following tests.
   await client.delete(buildLeftoverStatus('bgp-theirs', 'node-9', 'web'))
   await client.create(buildEndpointSlice('web', [NODE_NAME]))
   await waitForBgpStatus('web', 'tor')

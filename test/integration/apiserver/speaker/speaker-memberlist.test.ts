@@ -104,14 +104,17 @@ test('without the API server, failover works and a restarted speaker rejoins the
       10_000,
     )
   }
+
   await fixture.server.kill()
   await fixture.getSpeaker('node-2').waitForLog('the API server is unreachable; continuing with the cached objects')
   await killAndAssertFailover('node-1')
+
   const again = await fixture.startSpeaker('node-1')
   await again.waitForLog(({ msg }) => msg.startsWith('cannot list speaker Pods; falling back to the Node addresses'))
   const { nodes } = await again.waitForLog('joined the memberlist')
   assert.deepEqual(nodes, ['node-2'])
   await prober.waitForSoleOwner(fixture.getMac('node-1'))
+
   await fixture.server.start()
   await again.waitForLog('the API server answers; its objects replace the last known state')
   await fixture.waitForL2Status('web', 'node-1')
@@ -125,6 +128,7 @@ test('the speaker records an addressConflict event with the MAC of an external h
     () => tap.send(encodeArpFrame(buildGratuitousArp('request', number, EXTERNAL_HOST_MAC))),
     300,
   )
+
   try {
     const selector = encodeURIComponent('involvedObject.name=web,reason=AddressConflict')
     const events: ObjectsByName = await waitForObjects(
@@ -132,6 +136,7 @@ test('the speaker records an addressConflict event with the MAC of an external h
       `/api/v1/namespaces/default/events?fieldSelector=${selector}`,
       { holds: ({ size }) => size > 0, what: 'an AddressConflict event exists' },
     )
+
     const [event] = events.values()
     assert.match(
       String(getNestedField(event, 'message')),
@@ -144,5 +149,6 @@ test('the speaker records an addressConflict event with the MAC of an external h
     clearInterval(claim)
     await tap.close()
   }
+
   await prober.waitForSoleOwner(fixture.getMac('node-1'))
 })

@@ -200,13 +200,16 @@ test('the speaker deletes the ServiceL2Status of a dead node when it takes over 
     'metallb.io/service-namespace': 'default',
   }
   await server.client.create({ ...leftover, metadata: { ...leftover.metadata, labels } })
+
   const taken = await createAssignedService('taken', '192.0.2.4')
   const first = await waitForL2Status('taken')
+
   await server.client.delete({ ...first, apiVersion: 'metallb.io/v1beta1', kind: 'ServiceL2Status' })
   await waitForObjects(server.client, buildStatusPath('taken'), {
     holds: (objects) => objects.size === 1 && !objects.has(first.metadata.name),
     what: 'the status is recreated',
   })
+
   // The recreated status is newer than this one, which the speaker therefore deletes when it steps down.
   const second = await waitForL2Status('taken')
   await server.client.create({ ...leftover, metadata: { ...leftover.metadata, labels } })
@@ -215,6 +218,7 @@ test('the speaker deletes the ServiceL2Status of a dead node when it takes over 
     holds: (objects) => objects.size === 2 && !objects.has(second.metadata.name),
     what: 'the status is recreated beside that of the other node',
   })
+
   await server.client.delete(taken)
   await waitForNoL2Status('taken')
 })
@@ -254,9 +258,12 @@ test('the speaker announces nothing and logs why when it has neither an API serv
   const first = await startSpeaker()
   const web = await createAssignedService('lost', '192.0.2.7')
   await waitForArpReplies('192.0.2.7', true)
+
+  // Remove the checkpoint and the API server.
   await first.stop()
   for (const name of readdirSync(runDirectory)) rmSync(join(runDirectory, name), { recursive: true })
   await server.kill()
+
   const commonFlags = ['--port=0', '--health-probe-port=0', '--run-dir', runDirectory, '--namespace', 'metallb-system']
   const second = new MetallbProcess([
     'speaker',
@@ -269,6 +276,7 @@ test('the speaker announces nothing and logs why when it has neither an API serv
   speakers.push(second)
   await second.waitForLog(({ msg }) => msg.includes('there is no last known state: nothing is announced until it does'))
   assert.equal(await isAnswered('192.0.2.7'), false)
+
   await server.start()
   await second.waitForLog('ready')
   await waitForArpReplies('192.0.2.7', true)
@@ -290,12 +298,14 @@ test('the speaker lists advertised interfaces in ServiceL2Status, and records an
   const path = await server.client.resolvePath(buildMetallbObject('L2Advertisement', 'lan', {}))
   await startSpeaker()
   const web = await createAssignedService('bound', '192.0.2.8')
+
   await applyManifests(server.client, [buildMetallbObject('L2Advertisement', 'lan', { interfaces: ['eth0', 'eth9'] })])
   await waitForObjects(server.client, buildStatusPath('bound'), {
     holds: (objects) =>
       [...objects.values()].some((object) => getNestedField(object, 'status', 'interfaces', 1, 'name') === 'eth9'),
     what: 'the status names the interfaces',
   })
+
   await applyManifests(server.client, [buildMetallbObject('L2Advertisement', 'lan', { interfaces: ['eth9'] })])
   await waitForObjects(server.client, buildEventsPath('bound', 'announceFailed'), {
     holds: (objects) =>
@@ -308,10 +318,12 @@ test('the speaker lists advertised interfaces in ServiceL2Status, and records an
   })
   await waitForNoL2Status('bound')
   assert.equal(await isAnswered('192.0.2.8'), false)
+
   await server.client.request('DELETE', path)
   await applyManifests(server.client, [buildMetallbObject('L2Advertisement', 'lan', {})])
   await waitForL2Status('bound')
   await waitForArpReplies('192.0.2.8', true)
+
   await server.client.delete(web)
   await waitForNoL2Status('bound')
 })
@@ -351,6 +363,7 @@ test('the speaker reports an invalid pool in its ConfigurationState and keeps th
     'metallb.io/component-type': 'speaker',
     'metallb.io/node-name': NODE,
   })
+
   await applyManifests(server.client, [buildPool('other', '192.0.2.128/25')])
   const invalid = await waitForObject(
     server.client,
@@ -365,6 +378,7 @@ test('the speaker reports an invalid pool in its ConfigurationState and keeps th
   assert.match(message, /^configuration error: /)
   assert.match(lastTransitionTime, /^\d{4}-/)
   assert.equal(await isAnswered('192.0.2.9'), true)
+
   await server.client.delete(buildPool('other'))
   await waitForObject(server.client, target, (object) => getStateResult(object) === 'Valid', 'the state is Valid again')
   await server.client.delete(web)
@@ -400,12 +414,14 @@ test('the speaker keeps announcing when the CRDs are deleted, but withdraws when
   const speaker = await startSpeaker()
   const web = await createAssignedService('persistent', '192.0.2.10')
   await waitForArpReplies('192.0.2.10', true)
+
   await removeCrds(server.client)
   await speaker.waitForLog(
     'configuration objects are being deleted with their CRD or namespace; the previous configuration stays in use',
   )
   await sleep(1000)
   assert.equal(await isAnswered('192.0.2.10'), true)
+
   const since = server.readAuditEvents().length
   await applyCrds(server.client)
   await applyManifests(server.client, [
@@ -418,6 +434,7 @@ test('the speaker keeps announcing when the CRDs are deleted, but withdraws when
     35_000,
   )
   assert.equal(await isAnswered('192.0.2.10'), true)
+
   await server.client.delete(buildMetallbObject('L2Advertisement', 'lan', {}))
   await waitForArpReplies('192.0.2.10', false)
   await server.client.delete(web)
