@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as fc from 'fast-check'
-import { AllocatorFixture } from '../../test/framework/builders/ipam/allocator-fixture.ts'
+import type { AllocatorFixture } from '../../test/framework/builders/ipam/allocator-fixture.ts'
 import {
   historyArbitrary,
   listAssignableAddresses,

@@ -38,17 +38,17 @@ const LOG_CALL = /[lL]og\??\.(?:debug\?\.|info|warn|error)\(\s*(['`"])((?:\\.|(?
 /** A capitalized first word that is no acronym or name. `Released IP` is the counterpart of the Event `Assigned IP`. */
 const CAPITALIZED_WORD = /^(?!(?:Node|Layer 2|Service|Pod|Secret|Lease|Released IP)\b)[A-Z][a-z]*\b/
 
+function findMisformattedLogMessages(source: string): readonly string[] {
+  const messages = [...source.matchAll(LOG_CALL)].map(([, , text = '']) => text)
+  return messages.filter((text) => CAPITALIZED_WORD.test(text) || /[.!]$/.test(text))
+}
+
+test('findMisformattedLogMessages finds a capital letter and a full stop, but accepts an acronym', () => {
+  const source = "log.info('Started'); this.#log.warn(`lost a peer.`); log.info('BGP is up')"
+  assert.deepEqual(findMisformattedLogMessages(source), ['Started', 'lost a peer.'])
+})
+
 test('log messages start with a lower-case letter or a name, and end without a full stop', () => {
-  const findMisformatted = (source: string) =>
-    [...source.matchAll(LOG_CALL)]
-      .map(([, , text = '']) => text)
-      .filter((text) => CAPITALIZED_WORD.test(text) || /[.!]$/.test(text))
-  assert.deepEqual(findMisformatted("log.info('Started'); log.warn(`lost a peer.`); log.info('BGP is up')"), [
-    'Started',
-    'lost a peer.',
-  ])
-
-  const problems = findViolations((_, source) => findMisformatted(source), isChecked)
-
+  const problems = findViolations((_, source) => findMisformattedLogMessages(source), isChecked)
   assert.deepEqual(problems, [])
 })

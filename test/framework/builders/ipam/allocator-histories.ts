@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Generates and plays random histories of Service and pool changes, for the allocator's property tests. */
 import * as fc from 'fast-check'
-import { AllocationTable } from '../../../../src/ipam/allocation-table.ts'
+import type { AllocationTable } from '../../../../src/ipam/allocation-table.ts'
 import { isBuggyIp } from '../../../../src/ipam/free-ranges.ts'
 import type { Pool } from '../../../../src/model/pool/pool.ts'
 import type { Service } from '../../../../src/model/service/service.ts'

@@ -4,7 +4,7 @@
 import { Controller } from '../../../../src/controller/controller.ts'
 import { parseServiceStatus } from '../../../../src/ipam/service-status.ts'
 import type { KubeObject } from '../../../../src/lib/kube-object.ts'
-import { MemoryApiServer } from '../../fake/memory-api-server.ts'
+import type { MemoryApiServer } from '../../fake/memory-api-server.ts'
 
 export const POOL_SIZE = 8
 const buildMetadata = (name: string, namespace: string) => ({ name, namespace, labels: {}, annotations: {} })
