@@ -1,31 +1,31 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Runs the tables of common operator mistakes on one cluster. METALLB_MISTAKES=all runs all scenarios of
- * mistake-scenarios/ instead of one of each kind. The commands of each case and their output are saved in
+ * mistakes/ instead of one of each kind. The commands of each case and their output are saved in
  * build/test/mistakes/.
  */
 import '../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
 import { before, describe, test } from 'node:test'
 import { type Finding, formatRemediation } from '../../src/diagnostics/finding.ts'
-import { CONFIGURATION_MISTAKES } from './configuration-mistakes.ts'
-import { INFRASTRUCTURE_MISTAKES } from './infrastructure-mistakes.ts'
-import { applyLanPool, type MistakeRounds, type OperatorMistake, STATUS_COMMAND } from './mistake-builders.ts'
-import { BGP_ROUND } from './mistake-scenarios/bgp.ts'
-import { CONFIGURATION_ROUND, WHOLE_SUBNET_ROUND } from './mistake-scenarios/configuration.ts'
+import { CONFIGURATION_MISTAKES } from './mistakes/pools-and-services.ts'
+import { INFRASTRUCTURE_MISTAKES } from './mistakes/infrastructure.ts'
+import { applyLanPool, type MistakeRounds, type OperatorMistake, STATUS_COMMAND } from './mistakes/builders.ts'
+import { BGP_ROUND } from './mistakes/bgp.ts'
+import { CONFIGURATION_ROUND, WHOLE_SUBNET_ROUND } from './mistakes/configuration.ts'
 import {
   FIREWALL_ROUND,
   IPV6_FIREWALL_ROUND,
   KUBE_PROXY_ROUND,
   POD_ROUTE_ROUND,
   ROUTER_OUTAGE_ROUNDS,
-} from './mistake-scenarios/data-path.ts'
-import { CLASS_ROUND, MISSING_CRD_ROUND, MISSING_IMAGE_ROUND, TAINT_ROUND } from './mistake-scenarios/installation.ts'
-import { INTENDED_SETUPS_ROUND } from './mistake-scenarios/intended-setups.ts'
-import { LAYER2_ROUND } from './mistake-scenarios/layer2.ts'
-import { MAX_DIAGNOSIS_MS, runRound } from './mistake-scenarios/run-round.ts'
-import { AdminShellFixture } from './mistakes-fixture.ts'
-import { applyPrintedFixes } from './mistakes-printed-fixes.ts'
+} from './mistakes/data-path.ts'
+import { CLASS_ROUND, MISSING_CRD_ROUND, MISSING_IMAGE_ROUND, TAINT_ROUND } from './mistakes/installation.ts'
+import { INTENDED_SETUPS_ROUND } from './mistakes/intended-setups.ts'
+import { LAYER2_ROUND } from './mistakes/layer2.ts'
+import { MAX_DIAGNOSIS_MS, runRound } from './mistakes/run-round.ts'
+import { AdminShellFixture } from './mistakes/fixture.ts'
+import { applyPrintedFixes } from './mistakes/printed-fixes.ts'
 
 const RUNS_ALL_SCENARIOS = process.env['METALLB_MISTAKES'] === 'all'
 /**

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Applies the commands that `doctor` and `explain` print as the fix for a mistake, and then asks the client. */
 import assert from 'node:assert/strict'
-import type { ExplainResponse } from '../../src/diagnostics/explain-response.ts'
-import { type Finding, getAffectedObjectNames } from '../../src/diagnostics/finding.ts'
-import type { DoctorResponse } from '../../src/diagnostics/run-doctor-checks.ts'
-import { waitUntil } from '../framework/netns/poll.ts'
-import type { AdminShellFixture } from './mistakes-fixture.ts'
+import type { ExplainResponse } from '../../../src/diagnostics/explain-response.ts'
+import { type Finding, getAffectedObjectNames } from '../../../src/diagnostics/finding.ts'
+import type { DoctorResponse } from '../../../src/diagnostics/run-doctor-checks.ts'
+import { waitUntil } from '../../framework/netns/poll.ts'
+import type { AdminShellFixture } from './fixture.ts'
 
 const TIMEOUT_MS = 60_000
 const POLL_INTERVAL_MS = 500

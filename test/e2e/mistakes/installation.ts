@@ -2,8 +2,8 @@
 /** Scenarios in which a part of the installation is missing or misconfigured. */
 import assert from 'node:assert/strict'
 import { waitForReadyPods } from '../../framework/cluster/e2e-fixture.ts'
-import { applyLanPool, KUBECTL_METALLB_SYSTEM, STATUS_COMMAND } from '../mistake-builders.ts'
-import type { AdminShellFixture } from '../mistakes-fixture.ts'
+import { applyLanPool, KUBECTL_METALLB_SYSTEM, STATUS_COMMAND } from './builders.ts'
+import type { AdminShellFixture } from './fixture.ts'
 import { waitForCommand } from './run-round.ts'
 import { buildL2Service, expectExplain, type ScenarioRound, startWebPod } from './scenario.ts'
 

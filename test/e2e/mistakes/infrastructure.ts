@@ -4,7 +4,7 @@
  * ones leave the cluster unusable.
  */
 import assert from 'node:assert/strict'
-import { waitForLeader, waitForReadyPods } from '../framework/cluster/e2e-fixture.ts'
+import { waitForLeader, waitForReadyPods } from '../../framework/cluster/e2e-fixture.ts'
 import {
   buildL2Advertisement,
   buildPeer,
@@ -18,8 +18,8 @@ import {
   type MistakeRounds,
   POOL_ANNOTATION,
   STATUS_COMMAND,
-} from './mistake-builders.ts'
-import type { AdminShellFixture } from './mistakes-fixture.ts'
+} from './builders.ts'
+import type { AdminShellFixture } from './fixture.ts'
 
 async function restartSpeaker(admin: AdminShellFixture, node: string): Promise<void> {
   await admin.mustRun(

@@ -8,9 +8,9 @@ import assert from 'node:assert/strict'
 import type { Finding } from '../../../src/diagnostics/finding.ts'
 import { getErrorMessage } from '../../../src/lib/errors.ts'
 import { getNestedList, getNestedString } from '../../../src/lib/unstructured.ts'
-import { STATUS_COMMAND } from '../mistake-builders.ts'
-import { type AdminShellFixture, formatShellResult, type ShellResult } from '../mistakes-fixture.ts'
-import { applyPrintedFixes } from '../mistakes-printed-fixes.ts'
+import { STATUS_COMMAND } from './builders.ts'
+import { type AdminShellFixture, formatShellResult, type ShellResult } from './fixture.ts'
+import { applyPrintedFixes } from './printed-fixes.ts'
 import type { ExpectedCommand, ExpectedFinding, ExpectedText, MistakeScenario, ScenarioRound } from './scenario.ts'
 
 /** Time limit from making a mistake to the start of the command that diagnoses it. */

@@ -5,19 +5,19 @@ import { execFile } from 'node:child_process'
 import { appendFileSync, mkdirSync, rmSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { ensureHelmBinary } from '../../tools/generate/render-chart.ts'
-import type { ClusterNode } from '../framework/cluster/cluster-node.ts'
-import { buildE2eCluster, type E2eCluster } from '../framework/cluster/e2e-cluster.ts'
-import { applyDemoManifest, installMetallb, waitForReadyPods } from '../framework/cluster/e2e-fixture.ts'
-import { addHosts } from '../framework/netns/bridge-network.ts'
-import type { NetnsHost } from '../framework/netns/netns-host.ts'
-import { eventually } from '../framework/netns/poll.ts'
-import { getSandboxDirectory } from '../framework/netns/sandbox.ts'
-import { BirdRouter } from '../framework/routers/bird.ts'
-import { renderBirdConfig } from '../framework/routers/bird-config.ts'
-import { BIRD_ECMP_CONFIG, buildRouterHostPlan } from './router-hosts.ts'
+import { ensureHelmBinary } from '../../../tools/generate/render-chart.ts'
+import type { ClusterNode } from '../../framework/cluster/cluster-node.ts'
+import { buildE2eCluster, type E2eCluster } from '../../framework/cluster/e2e-cluster.ts'
+import { applyDemoManifest, installMetallb, waitForReadyPods } from '../../framework/cluster/e2e-fixture.ts'
+import { addHosts } from '../../framework/netns/bridge-network.ts'
+import type { NetnsHost } from '../../framework/netns/netns-host.ts'
+import { eventually } from '../../framework/netns/poll.ts'
+import { getSandboxDirectory } from '../../framework/netns/sandbox.ts'
+import { BirdRouter } from '../../framework/routers/bird.ts'
+import { renderBirdConfig } from '../../framework/routers/bird-config.ts'
+import { BIRD_ECMP_CONFIG, buildRouterHostPlan } from '../router-hosts.ts'
 
-const ROOT = join(import.meta.dirname, '../..')
+const ROOT = join(import.meta.dirname, '../../..')
 /** Holds one file per test case, with its commands and their complete output. */
 const TRANSCRIPT_DIRECTORY = join(ROOT, 'build/test/mistakes')
 /** Interval between two runs of a polled command. */

@@ -9,9 +9,9 @@ import {
   buildPool,
   buildService,
   POOL_ANNOTATION,
-} from '../mistake-builders.ts'
-import type { AdminShellFixture } from '../mistakes-fixture.ts'
-import type { PrintedFixExpectation } from '../mistakes-printed-fixes.ts'
+} from './builders.ts'
+import type { AdminShellFixture } from './fixture.ts'
+import type { PrintedFixExpectation } from './printed-fixes.ts'
 
 /** All patterns of `contains` must match a text, and `lacks` must not. */
 export type ExpectedText = Readonly<{ contains: readonly RegExp[]; lacks?: RegExp }>

@@ -4,7 +4,7 @@
  * addresses that other rounds depend on.
  */
 import { buildMetallbObject } from '../../framework/apiserver/object-builders.ts'
-import { KUBECTL_METALLB_SYSTEM } from '../mistake-builders.ts'
+import { KUBECTL_METALLB_SYSTEM } from './builders.ts'
 import {
   ALL_NODES,
   addDropRule,

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Operator mistakes in pools, advertisements and Services, with the diagnostics that each must produce. */
 import assert from 'node:assert/strict'
-import { WEB_IMAGE } from '../framework/cluster/images.ts'
+import { WEB_IMAGE } from '../../framework/cluster/images.ts'
 import {
   applyPoolWithServices,
   buildL2Advertisement,
@@ -17,7 +17,7 @@ import {
   POOL_ANNOTATION,
   SHARING_KEY_ANNOTATION,
   STATUS_COMMAND,
-} from './mistake-builders.ts'
+} from './builders.ts'
 
 const RENAMED = [1, 2, 3, 4, 5].map((number) => `named-${number}`)
 /** State that one step of a mistake saves for a later step. */

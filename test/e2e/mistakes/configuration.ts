@@ -11,8 +11,8 @@ import {
   EXCLUDE_LABEL,
   IPS_ANNOTATION,
   POOL_ANNOTATION,
-} from '../mistake-builders.ts'
-import { assertReachable } from '../mistakes-printed-fixes.ts'
+} from './builders.ts'
+import { assertReachable } from './printed-fixes.ts'
 import {
   buildBgpService,
   buildL2Service,

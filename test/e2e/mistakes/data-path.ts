@@ -4,8 +4,8 @@ import { once } from 'node:events'
 import { createServer } from 'node:http'
 import { waitForLeader, waitForReadyPods } from '../../framework/cluster/e2e-fixture.ts'
 import { run } from '../../framework/netns/run-command.ts'
-import { buildService, KUBECTL_METALLB_SYSTEM, POOL_ANNOTATION, STATUS_COMMAND } from '../mistake-builders.ts'
-import type { AdminShellFixture } from '../mistakes-fixture.ts'
+import { buildService, KUBECTL_METALLB_SYSTEM, POOL_ANNOTATION, STATUS_COMMAND } from './builders.ts'
+import type { AdminShellFixture } from './fixture.ts'
 import { waitForCommand } from './run-round.ts'
 import {
   ALL_NODES,

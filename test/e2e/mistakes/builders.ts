@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Types and object builders for the tables of operator mistakes. */
-import { buildMetallbObject } from '../framework/apiserver/object-builders.ts'
-import type { AdminShellFixture } from './mistakes-fixture.ts'
-import type { PrintedFixExpectation } from './mistakes-printed-fixes.ts'
+import { buildMetallbObject } from '../../framework/apiserver/object-builders.ts'
+import type { AdminShellFixture } from './fixture.ts'
+import type { PrintedFixExpectation } from './printed-fixes.ts'
 
 export type OperatorMistake = PrintedFixExpectation &
   Readonly<{

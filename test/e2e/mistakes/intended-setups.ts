@@ -8,7 +8,7 @@ import {
   IPS_ANNOTATION,
   KUBECTL_METALLB_SYSTEM,
   POOL_ANNOTATION,
-} from '../mistake-builders.ts'
+} from './builders.ts'
 import { waitForCommand } from './run-round.ts'
 import {
   buildBgpService,

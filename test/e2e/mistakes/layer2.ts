@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Scenarios in which ARP requests for an address get no reply, or a reply from the wrong node. */
 import { run } from '../../framework/netns/run-command.ts'
-import type { AdminShellFixture } from '../mistakes-fixture.ts'
-import { assertReachable } from '../mistakes-printed-fixes.ts'
+import type { AdminShellFixture } from './fixture.ts'
+import { assertReachable } from './printed-fixes.ts'
 import { waitForCommand } from './run-round.ts'
 import {
   ALL_NODES,
