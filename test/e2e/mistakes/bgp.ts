@@ -4,6 +4,7 @@
  * addresses that other rounds depend on.
  */
 import { buildMetallbObject } from '../../framework/apiserver/object-builders.ts'
+import { mention } from '../../framework/mention.ts'
 import { KUBECTL_METALLB_SYSTEM } from './builders.ts'
 import {
   ALL_NODES,
@@ -16,10 +17,11 @@ import {
 } from './scenario.ts'
 
 const MESH_BFD_RULE = { nodes: ALL_NODES, table: 'inet mesh', hook: 'input', rule: 'udp dport 7947' }
-const NO_ROUTER = /no router advertisement has arrived on interface eth0.*router advertisements.*peerAddress/
+const NO_ROUTER = mention('no router advertisement', 'interface eth0', 'router advertisements', 'peerAddress')
+const FAILED_CONNECTION = mention('cannot connect')
 const WRONG_AS = /AS 64501.*64500|myASN/
-const MISSING_PASSWORD = /a password that only the router has/
-const MISSING_SOURCE = /sourceAddress 192\.168\.1\.21/
+const MISSING_PASSWORD = mention('password that only', 'router has')
+const MISSING_SOURCE = mention('sourceAddress 192.168.1.21')
 
 export const BGP_ROUND: ScenarioRound = {
   name: 'mistakes in BGPPeers and on nodes',
@@ -28,8 +30,8 @@ export const BGP_ROUND: ScenarioRound = {
       name: 'status reports an unnumbered BGPPeer whose router sends no router advertisements',
       inject: (admin) =>
         admin.apply(...buildBgpService('unnumbered', 9, { peerAddress: undefined, interface: 'eth0' })),
-      finding: { code: 'noSession', contains: [/BGPPeer unnumbered/, NO_ROUTER], lacks: /cannot connect/ },
-      commands: [{ ...expectExplain('peer unnumbered', NO_ROUTER), lacks: /cannot connect/ }],
+      finding: { code: 'noSession', concerns: ['BGPPeer unnumbered'], contains: [NO_ROUTER], lacks: FAILED_CONNECTION },
+      commands: [{ ...expectExplain('peer unnumbered', NO_ROUTER), lacks: FAILED_CONNECTION }],
     },
     {
       name: 'status warns when BGP is established but the router runs no BFD',
@@ -39,40 +41,40 @@ export const BGP_ROUND: ScenarioRound = {
           buildMetallbObject('BFDProfile', 'fast', { receiveInterval: 300 }),
           ...buildBgpService('one-sided', 5, { bfdProfile: 'fast' }),
         ),
-      finding: { code: 'bfdDown', contains: [/BGPPeer one-sided/, /"severity":"warning"/] },
+      finding: { code: 'bfdDown', severity: 'warning', concerns: ['BGPPeer one-sided'] },
       commands: [expectExplain('peer one-sided', /BFD/)],
     },
     {
       name: 'status reports swapped AS numbers',
       prepare: (admin) => admin.startRouter(6, 64500),
       inject: (admin) => admin.apply(...buildBgpService('swapped', 6, { myASN: 64501, peerASN: 64500 })),
-      finding: { code: 'noSession', contains: [/BGPPeer swapped/, WRONG_AS] },
+      finding: { code: 'noSession', concerns: ['BGPPeer swapped'], contains: [WRONG_AS] },
       commands: [expectWarningEvent('swapped', WRONG_AS), expectExplain('service swapped', WRONG_AS)],
     },
     {
       name: 'status reports a password that only the router has',
       prepare: (admin) => admin.startRouter(7, 64500, { password: 'router-only' }),
       inject: (admin) => admin.apply(...buildBgpService('unsigned', 7)),
-      finding: { code: 'noSession', contains: [/BGPPeer unsigned/, MISSING_PASSWORD] },
+      finding: { code: 'noSession', concerns: ['BGPPeer unsigned'], contains: [FAILED_CONNECTION, MISSING_PASSWORD] },
       commands: [expectExplain('service unsigned', MISSING_PASSWORD)],
     },
     {
       name: 'status reports a sourceAddress that no node has as one problem',
       inject: (admin) => admin.apply(...buildBgpService('sourced', 8, { sourceAddress: '192.168.1.21' })),
-      finding: { code: 'noSession', contains: [/BGPPeer sourced/, MISSING_SOURCE] },
+      finding: { code: 'noSession', concerns: ['BGPPeer sourced'], contains: [MISSING_SOURCE] },
       commands: [expectWarningEvent('sourced', MISSING_SOURCE), expectExplain('service sourced', MISSING_SOURCE)],
     },
     {
       name: 'status reports that UDP port 7947 is closed on all nodes as one problem',
       inject: (admin) => addDropRule(admin, MESH_BFD_RULE),
-      finding: { code: 'speakerBfdDown', contains: [/Open port 7947\/UDP/] },
+      finding: { code: 'speakerBfdDown', contains: [mention('Open port 7947/UDP')] },
       repair: (admin) => removeDropRule(admin, MESH_BFD_RULE),
     },
     {
       name: 'status reports a node with a larger MTU',
       inject: (admin) => admin.getNode('node-2').host.run(['ip', 'link', 'set', 'eth0', 'mtu', '9000']),
       printsFix: true,
-      finding: { code: 'mtuMismatch', contains: [/Node node-2/, /ip link set dev eth0 mtu 1500/] },
+      finding: { code: 'mtuMismatch', concerns: ['Node node-2'], contains: [/ip link set dev eth0 mtu 1500/] },
       repair: (admin) => admin.getNode('node-2').host.run(['ip', 'link', 'set', 'eth0', 'mtu', '1500']),
     },
     {

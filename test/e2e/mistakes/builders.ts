@@ -1,33 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Types and object builders for the tables of operator mistakes. */
+/** Commands and object builders for the scenarios of operator mistakes. */
 import { buildMetallbObject } from '../../framework/apiserver/object-builders.ts'
 import type { AdminShellFixture } from './fixture.ts'
-import type { PrintedFixExpectation } from './printed-fixes.ts'
-
-export type OperatorMistake = PrintedFixExpectation &
-  Readonly<{
-    name: string
-    /** Makes the mistake and returns the output of the last command. */
-    inject: (admin: AdminShellFixture) => Promise<unknown>
-    /** The command that diagnoses the mistake. By default, the command that made the mistake reports it. */
-    diagnoseCommand?: string
-    /** Pattern for the reported cause and its remediation. */
-    expectedOutput: RegExp
-    /**
-     * Pattern that `status`, `doctor` and `explain` must all print while the mistake persists. It defaults to
-     * `expectedOutput` if `status` diagnoses the mistake.
-     */
-    expectedFinding?: RegExp
-    /** Runs additional assertions. */
-    verify?: (admin: AdminShellFixture) => Promise<unknown>
-    /** Undoes what is left of the mistake after the printed commands have run. */
-    fix?: (admin: AdminShellFixture) => Promise<unknown>
-  }>
-
-/** Operator mistakes grouped into named rounds, in execution order. The mistakes of one round run concurrently. */
-export type MistakeRounds = Readonly<Record<string, readonly OperatorMistake[]>>
 
 export const STATUS_COMMAND = 'kubectl metallb status'
+export const DOCTOR_COMMAND = 'kubectl metallb doctor'
 export const KUBECTL_METALLB_SYSTEM = 'kubectl -n metallb-system'
 export const POOL_ANNOTATION = 'metallb.io/address-pool'
 export const IPS_ANNOTATION = 'metallb.io/loadBalancerIPs'
@@ -88,12 +65,4 @@ export async function applyLanPool(admin: AdminShellFixture): Promise<void> {
     `echo '${JSON.stringify({ apiVersion: 'v1', kind: 'List', items })}' | kubectl apply -f - && echo accepted`,
     / accepted $/,
   )
-}
-
-export const createCleanup = (services: string, objects = '') => {
-  return async (admin: AdminShellFixture) => {
-    await admin.run(
-      `${services && `kubectl delete service ${services};`} ${objects && `${KUBECTL_METALLB_SYSTEM} delete ${objects}`}`,
-    )
-  }
 }

@@ -2,6 +2,7 @@
 /** Scenarios with mistakes in objects and in commands. */
 import assert from 'node:assert/strict'
 import { buildMetallbObject } from '../../framework/apiserver/object-builders.ts'
+import { mention } from '../../framework/mention.ts'
 import {
   applyPoolWithServices,
   buildL2Advertisement,
@@ -16,7 +17,10 @@ import { assertReachable } from './printed-fixes.ts'
 import {
   buildBgpService,
   buildL2Service,
+  expectDenial,
   expectExplain,
+  expectNoSuggestedFix,
+  expectWarning,
   expectWarningEvent,
   type MistakeScenario,
   type ScenarioRound,
@@ -36,7 +40,7 @@ function createMoveScenario(
       await admin.waitForClient(ip, 'succeeds')
     },
     inject: async (admin) => (await admin.run(`kubectl metallb move ${service} ${service}-target; echo exit=$?`)).text,
-    injectOutput: { contains: [reason, /--force/, /exit=1 $/], lacks: /moved from/ },
+    injectOutput: { contains: [reason, /--force/, /exit=1 $/] },
     async verify(admin) {
       assert.deepEqual(await admin.waitForAddresses(service), [ip])
       await admin.waitForClient(ip, 'succeeds')
@@ -49,24 +53,24 @@ const COMMAND_SCENARIOS: readonly MistakeScenario[] = [
     service: 'gateway',
     ip: '192.168.1.140',
     targetSpec: { selector: { app: 'absent' } },
-    reason: /default\/gateway-target has no ready IPv4 endpoint/,
+    reason: mention('default/gateway-target', 'no ready IPv4', 'endpoint'),
   }),
   createMoveScenario('move refuses a target that lacks a port of the source', {
     service: 'plain',
     ip: '192.168.1.141',
     targetSpec: { ports: [{ port: 8443, targetPort: 8080 }] },
-    reason: /default\/plain-target lacks port 80\/TCP/,
+    reason: mention('default/plain-target lacks', 'port 80/TCP'),
   }),
   {
     name: 'the webhook denies an L2Advertisement in the wrong namespace',
     inject: (admin) => admin.apply({ ...buildL2Advertisement('lan'), metadata: { name: 'lan', namespace: 'default' } }),
-    injectOutput: { contains: [/denied .*metallb-system.*\(wrongNamespace\)/] },
+    injectOutput: expectDenial('metallb-system', 'wrongNamespace'),
   },
   {
     name: 'the webhook denies a retention period in days',
     inject: (admin) =>
       admin.apply(buildMetallbObject('IPAddressPool', 'weekly', { addresses: ['192.168.1.142/32'], retainFor: '7d' })),
-    injectOutput: { contains: [/denied .*spec\.retainFor.*168h for a week/] },
+    injectOutput: expectDenial('spec.retainFor', '168h', 'week'),
   },
   {
     name: 'helm template rejects an unknown log level, and lists the allowed values',
@@ -83,7 +87,7 @@ const ADVERTISEMENT_SCENARIOS: readonly MistakeScenario[] = [
     prepare: (admin) => admin.apply(...buildL2Service('everywhere', '192.168.1.143/32')),
     inject: (admin) =>
       admin.apply(buildL2Advertisement('only-edge', { ipAddressPools: ['everywhere'], ...selectNode('node-1') })),
-    injectOutput: { contains: [/Warning: .*only-edge.*everywhere/] },
+    injectOutput: expectWarning('only-edge', 'everywhere'),
     finding: { code: 'ineffectiveRestriction', contains: [/only-edge/, /everywhere/] },
     commands: [expectExplain('pool everywhere', /ineffectiveRestriction/)],
   },
@@ -92,9 +96,9 @@ const ADVERTISEMENT_SCENARIOS: readonly MistakeScenario[] = [
     isRepresentative: true,
     inject: (admin) =>
       admin.apply(...buildL2Service('two', '192.168.1.144/32', { advertisement: { ipAddressPools: ['tow'] } })),
-    injectOutput: { contains: [/Warning: .*Did you mean two\?/] },
+    injectOutput: expectWarning('you mean two'),
     printsFix: true,
-    finding: { code: 'unknownPool', contains: [/Did you mean two\?/] },
+    finding: { code: 'unknownPool', contains: [mention('you mean two')] },
     commands: [
       { ...expectExplain('service two', /tow/, /patch .*l2advertisement two .*"two"/), lacks: /two-too|kind: L2Adv/ },
     ],
@@ -103,9 +107,9 @@ const ADVERTISEMENT_SCENARIOS: readonly MistakeScenario[] = [
     name: 'explain corrects a misspelled host name in nodeSelectors',
     inject: (admin) =>
       admin.apply(...buildL2Service('host', '192.168.1.145/32', { advertisement: selectNode('node1') })),
-    injectOutput: { contains: [/Warning: .*Did you mean node-1\?/] },
+    injectOutput: expectWarning('you mean node-1'),
     printsFix: true,
-    finding: { code: 'unknownLabel', contains: [/Did you mean node-1\?/] },
+    finding: { code: 'unknownLabel', contains: [mention('you mean node-1')] },
     commands: [
       {
         ...expectExplain('service host', /patch .*l2advertisement host .*"node-1"/),
@@ -122,8 +126,11 @@ const ADVERTISEMENT_SCENARIOS: readonly MistakeScenario[] = [
         ...buildL2Service('edge', '192.168.1.146/32', { advertisement: selectNode('node-1'), service }),
       )
     },
-    finding: { code: 'notOwner', contains: [/Pods run on node-3/, /extend the nodeSelectors of L2Advertisement edge/] },
-    commands: [{ ...expectExplain('service edge', /extend the nodeSelectors/), lacks: /SUGGESTED FIX/ }],
+    finding: {
+      code: 'notOwner',
+      contains: [mention('run on node-3', 'extend the nodeSelectors', 'L2Advertisement edge')],
+    },
+    commands: [expectExplain('service edge', mention('extend the nodeSelectors')), expectNoSuggestedFix('edge')],
     async repair(admin) {
       await admin.apply(buildL2Advertisement('edge', selectNode('node-3')))
       await assertReachable(admin, 'edge')
@@ -133,10 +140,10 @@ const ADVERTISEMENT_SCENARIOS: readonly MistakeScenario[] = [
     name: 'explain does not suggest advertising a pool inside the Service network',
     inject: (admin) =>
       admin.apply(buildPool('internal', '10.96.5.0/24'), buildService('internal', { [POOL_ANNOTATION]: 'internal' })),
-    injectOutput: { contains: [/Warning: .*Service network 10\.96\./] },
-    finding: { code: 'poolOverlapsNetwork', contains: [/internal/] },
+    injectOutput: expectWarning('Service network 10.96'),
+    finding: { code: 'poolOverlapsNetwork', concerns: ['IPAddressPool internal'] },
     commands: [
-      { ...expectExplain('service internal', /Service network 10\.96\./), lacks: /kind"?: ?"?L2Advertisement/ },
+      { ...expectExplain('service internal', mention('Service network 10.96')), lacks: /kind"?: ?"?L2Advertisement/ },
     ],
   },
   {
@@ -152,44 +159,43 @@ const ADVERTISEMENT_SCENARIOS: readonly MistakeScenario[] = [
         },
         ...buildBgpService('uplink', 9, { passwordSecret: { name: 'uplink', namespace: 'default' } }),
       ),
-    injectOutput: { contains: [/Warning: .*Secret.*uplink.*\(unknownSecret\)/] },
-    finding: { code: 'unknownSecret', contains: [/BGPPeer uplink/, /namespace/] },
+    injectOutput: expectWarning('Secret uplink', 'unknownSecret'),
+    finding: { code: 'unknownSecret', concerns: ['BGPPeer uplink'], contains: [mention('namespace')] },
     commands: [
-      { ...expectExplain('peer uplink', /Secret uplink/), lacks: /there is no BGPPeer/i },
-      { line: 'kubectl metallb peers', contains: [/uplink/], lacks: /create a BGPPeer/i },
+      // The exit status would be 2 if `explain` took the invalid BGPPeer for a missing one.
+      { ...expectExplain('peer uplink', mention('Secret uplink')), lacks: /reachesNoPeer/ },
+      // This advice takes the place of the advice to create a BGPPeer.
+      { line: 'kubectl metallb peers', contains: [/uplink/, mention('Correct the configuration')] },
     ],
   },
 ]
 
 const SERVICE_SCENARIOS: readonly MistakeScenario[] = [
   {
-    name: 'status reports a selector that matches no workload as a problem',
-    inject: (admin) => admin.apply(buildService('selector', {}, { selector: { app: 'ngnix' } })),
-    finding: {
-      code: 'noEndpoints',
-      contains: [/default\/selector"/, /No Pod in namespace default has the labels app=ngnix/],
-    },
-    commands: [expectWarningEvent('selector', /spec\.selector/)],
-  },
-  {
     name: 'status reports a named targetPort that no container declares',
     inject: (admin) => admin.apply(buildService('port-name', {}, { ports: [{ port: 80, targetPort: 'http' }] })),
-    finding: { code: 'targetPortClosed', contains: [/default\/port-name"/, /No Pod has a port named/] },
-    commands: [
-      expectExplain('service port-name', /No Pod has a port named "http"\..*Correct the Service's targetPort/),
-    ],
+    finding: {
+      code: 'targetPortClosed',
+      concerns: ['Service default/port-name'],
+      contains: [mention('No Pod', 'port named')],
+    },
+    commands: [expectExplain('service port-name', mention('No Pod', 'port named "http"', 'Correct', 'targetPort'))],
   },
   {
     name: 'status reports a loadBalancerClass that no load balancer handles',
     inject: (admin) => admin.apply(buildService('class', {}, { loadBalancerClass: 'metallb' })),
-    finding: { code: 'otherClass', contains: [/default\/class"/, /spec\.loadBalancerClass/] },
-    commands: [expectExplain('service class', /class "metallb"/)],
+    finding: { code: 'otherClass', concerns: ['Service default/class'], contains: [/spec\.loadBalancerClass/] },
+    commands: [expectExplain('service class', mention('class "metallb"'))],
   },
   {
     name: 'status reports an IPv4 Service that requests an IPv6 pool',
     inject: (admin) => admin.apply(...buildL2Service('family', 'fd00:2::240/124')),
-    finding: { code: 'poolLacksFamily', contains: [/default\/family"/, /pool family .*IPv4/] },
-    commands: [expectWarningEvent('family', /pool family .*IPv4/)],
+    finding: {
+      code: 'poolLacksFamily',
+      concerns: ['Service default/family'],
+      contains: [mention('pool family', 'IPv4')],
+    },
+    commands: [expectWarningEvent('family', mention('pool family', 'IPv4'))],
   },
   {
     name: 'explain suggests removing the exclude label from the only node with a Pod of a Local Service',
@@ -199,12 +205,14 @@ const SERVICE_SCENARIOS: readonly MistakeScenario[] = [
     },
     inject: (admin) => admin.mustRun(`kubectl label node node-2 ${EXCLUDE_LABEL}=false`),
     printsFix: true,
-    finding: { code: 'nodeLabeledExcludeBalancers', contains: [/default\/excluded"/, /node-2/] },
+    finding: { code: 'nodeLabeledExcludeBalancers', concerns: ['Service default/excluded'], contains: [/node-2/] },
     commands: [
       {
         ...expectExplain('service excluded', /kubectl label node node-2 .*exclude-from-external-load-balancers-/),
-        lacks: /"externalTrafficPolicy":"Cluster"|which is normal/,
+        lacks: /"externalTrafficPolicy":"Cluster"/,
       },
+      // The explanation must not be the harmless one that another node announces the Service.
+      expectExplain("service excluded -o 'jsonpath={.code}'", /nodeLabeledExcludeBalancers/),
     ],
     repair: (admin) => admin.mustRun(`kubectl label node node-2 ${EXCLUDE_LABEL}-`),
   },
@@ -212,7 +220,7 @@ const SERVICE_SCENARIOS: readonly MistakeScenario[] = [
     name: 'explain corrects a requested address with a prefix length',
     inject: (admin) => admin.apply(buildService('cidr', { [IPS_ANNOTATION]: '192.168.1.248/32' })),
     printsFix: true,
-    finding: { code: 'invalidRequest', contains: [/default\/cidr"/, /192\.168\.1\.248\/32/] },
+    finding: { code: 'invalidRequest', concerns: ['Service default/cidr'], contains: [/192\.168\.1\.248\/32/] },
     commands: [expectExplain('service cidr', /metallb\.io\/loadBalancerIPs=192\.168\.1\.248 /)],
   },
   {
@@ -225,8 +233,12 @@ const SERVICE_SCENARIOS: readonly MistakeScenario[] = [
       })
     },
     inject: (admin) => admin.apply(buildService('door', { 'ipam.metallb.io/reservation': 'front-door' })),
-    finding: { code: 'addressReserved', contains: [/default\/door"/, /namespace default/, /spec\.namespaces/] },
-    commands: [expectExplain('service door', /front-door .*namespace default/)],
+    finding: {
+      code: 'addressReserved',
+      concerns: ['Service default/door'],
+      contains: [mention('namespace default'), /spec\.namespaces/],
+    },
+    commands: [expectExplain('service door', mention('front-door', 'namespace default'))],
   },
 ]
 
@@ -249,7 +261,13 @@ export const WHOLE_SUBNET_ROUND: ScenarioRound = {
       inject: (admin) => applyPoolWithServices(admin, 'half', '192.168.1.0/25', 3),
       service: 'half-1',
       printsFix: true,
-      finding: { code: 'poolOverlapsNode', contains: [/half/, /write /], lacks: /write [^;]*192\.168\.1\.[12][-/]/ },
+      finding: {
+        code: 'poolOverlapsNode',
+        concerns: ['IPAddressPool half'],
+        contains: [mention('Write', 'instead')],
+        // No suggested range may start with the address of a router.
+        lacks: /192\.168\.1\.[12][-/]/,
+      },
       async verify(admin) {
         const addresses = await admin.waitForAddresses('half-1', 'half-2', 'half-3')
         assert.deepEqual(

@@ -3,6 +3,7 @@
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import { waitForLeader, waitForReadyPods } from '../../framework/cluster/e2e-fixture.ts'
+import { mention } from '../../framework/mention.ts'
 import { run } from '../../framework/netns/run-command.ts'
 import { buildService, KUBECTL_METALLB_SYSTEM, POOL_ANNOTATION, STATUS_COMMAND } from './builders.ts'
 import type { AdminShellFixture } from './fixture.ts'
@@ -41,15 +42,17 @@ let lastProbe: Promise<unknown> = Promise.resolve()
  * detect the fault.
  */
 function createDataPathScenario({ name, service, ip, node, cause, ...steps }: DataPathFault): MistakeScenario {
-  const namesNode = new RegExp(`through ${node}`)
-  const namesOtherNode = new RegExp(`through (?!${node})node-`)
+  const namesNode = mention(`through ${node}`)
+  const namesOtherNode = new RegExp(`through (?!${node})node-`, 'i')
+
   return {
     name,
     async prepare(admin) {
       await steps.prepare(admin)
       await admin.waitForClient(ip, 'succeeds')
+
       const line = `kubectl metallb doctor --probe=default/${service}`
-      const contains = [new RegExp(`--probe reached default/${service}\\b`)]
+      const contains = [mention(`--probe reached default/${service}`)]
       const probe = () => waitForCommand(admin, { line, status: 0, contains })
       lastProbe = lastProbe.then(probe, probe)
       await lastProbe
@@ -57,7 +60,8 @@ function createDataPathScenario({ name, service, ip, node, cause, ...steps }: Da
     inject: steps.inject,
     finding: {
       code: 'dataPathFailed',
-      contains: [new RegExp(`default/${service}"`), namesNode, cause],
+      concerns: [`Service default/${service}`],
+      contains: [namesNode, cause],
       lacks: namesOtherNode,
     },
     commands: [
@@ -84,7 +88,7 @@ function dropForwardedPackets(service: string, ip: string, node: string) {
     service,
     ip,
     node,
-    cause: /firewall/,
+    cause: mention('firewall'),
     inject: (admin: AdminShellFixture) => addDropRule(admin, dropRule),
     repair: (admin: AdminShellFixture) => removeDropRule(admin, dropRule),
   }
@@ -205,24 +209,33 @@ function createRouterOutageRound(service: 'created' | 'changed'): ScenarioRound 
     name: `status reports a failing next hop of a Service that was ${service} while the router was down`,
     async prepare(admin) {
       const waitForSessions = (count: number) =>
-        admin.waitForOutput(STATUS_COMMAND, new RegExp(`${count} of 3 established`))
+        admin.waitForOutput(STATUS_COMMAND, new RegExp(`\\b${count} of 3 established`, 'i'))
+
       const router = await startMultipathRouter(admin)
       await admin.apply(...buildBgpService(service, 4))
       if (service === 'created') await admin.mustRun(`kubectl delete service ${service}`)
       await waitForSessions(3)
+
+      // The Service is created or changed while all sessions are down.
       await router.stop()
       await waitForSessions(0)
       await admin.apply(buildService(service, { [POOL_ANNOTATION]: service }, {}, { labels: { revision: '2' } }))
       await waitForCommand(admin, expectExplain(`service ${service}`, /noSession/))
+
+      // The return of the sessions must start the probes.
       await startMultipathRouter(admin)
       await waitForSessions(3)
       await admin.waitForClient(ip, 'succeeds')
-      const contains = ALL_NODES.map((node) => new RegExp(`connects through ${node}`))
+      const contains = ALL_NODES.map((node) => mention(`connects through ${node}`))
       const line = `kubectl metallb explain service ${service}`
       await waitForCommand(admin, { line, contains }, performance.now() + PROBE_REPORT_TIMEOUT_MS)
     },
     inject,
-    finding: { code: 'dataPathFailed', contains: [new RegExp(`default/${service}"`), /through node-2/] },
+    finding: {
+      code: 'dataPathFailed',
+      concerns: [`Service default/${service}`],
+      contains: [mention('through node-2')],
+    },
     verify: (admin) => admin.waitForClient(ip, 'fails'),
     repair,
   }
@@ -246,7 +259,7 @@ export const POD_ROUTE_ROUND: ScenarioRound = {
         service: 'unrouted',
         ip: '192.168.1.173',
         node: 'node-1',
-        cause: /firewall/,
+        cause: mention('firewall'),
         async prepare(admin) {
           await startWebPod(admin, 'unrouted', 'node-2')
           const options = { advertisement: selectNode('node-1'), service: { selector: { app: 'unrouted' } } }
@@ -259,7 +272,9 @@ export const POD_ROUTE_ROUND: ScenarioRound = {
         repair: (admin) => removeDropRule(admin, POD_ROUTE_RULE),
       }),
       // The ABOUT section quotes docs/reference/errors.md, which lists every cause.
-      commands: [{ ...expectExplain('service unrouted', /through node-1/), lacks: /(?<!ABOUT .*)NetworkPolic/ }],
+      commands: [
+        { ...expectExplain('service unrouted', mention('through node-1')), lacks: /(?<!ABOUT .*)NetworkPolic/ },
+      ],
     },
   ],
 }

@@ -1,248 +1,308 @@
 // SPDX-License-Identifier: Apache-2.0
-/**
- * Operator mistakes on nodes, on routers and in the installation, with the diagnostics that each must produce. The last
- * ones leave the cluster unusable.
- */
+/** Scenarios with the most common mistakes on nodes, on routers and in the installation. */
 import assert from 'node:assert/strict'
 import { waitForLeader, waitForReadyPods } from '../../framework/cluster/e2e-fixture.ts'
+import { mention } from '../../framework/mention.ts'
 import {
   buildL2Advertisement,
   buildPeer,
   buildPool,
   buildService,
-  createCleanup,
+  DOCTOR_COMMAND,
   EXCLUDE_LABEL,
   formatLanRange,
   IPS_ANNOTATION,
   KUBECTL_METALLB_SYSTEM,
-  type MistakeRounds,
   POOL_ANNOTATION,
   STATUS_COMMAND,
 } from './builders.ts'
 import type { AdminShellFixture } from './fixture.ts'
+import {
+  ALL_CAN_ANNOUNCE,
+  ALL_NODES,
+  addDropRule,
+  buildL2Service,
+  deleteSpeakerPod,
+  type ExpectedCommand,
+  expectDescribe,
+  expectExplain,
+  formatDropRule,
+  type MistakeScenario,
+  removeDropRule,
+  type ScenarioRound,
+} from './scenario.ts'
 
+/** Replaces the speaker Pod of a node, and waits until the new one is ready. */
 async function restartSpeaker(admin: AdminShellFixture, node: string): Promise<void> {
-  await admin.mustRun(
-    `${KUBECTL_METALLB_SYSTEM} delete pod -l component=speaker --field-selector spec.nodeName=${node}`,
-  )
-}
-
-async function waitForSpeaker(admin: AdminShellFixture, node: string): Promise<void> {
+  await deleteSpeakerPod(admin, node)
   await admin.waitForOutput(
     `${KUBECTL_METALLB_SYSTEM} get pod -l component=speaker --field-selector spec.nodeName=${node}`,
     / 1\/1 Running/,
   )
 }
 
-/** Builds an nftables table with one drop rule on the given hook. */
-const buildDropRule = (hook: string, rule: string) =>
-  `table ip wall { chain c { type filter hook ${hook} priority 0; ${rule} drop; }; }`
-
-/** Returns two nodes, followed by a third that does not run the leading controller. */
-async function pickEndpointsAndRelay(admin: AdminShellFixture): Promise<readonly string[]> {
-  const leaderNode = await admin.mustRun(
-    `${KUBECTL_METALLB_SYSTEM} get pod ${await waitForLeader(admin.cluster)} -o 'jsonpath={.spec.nodeName}'`,
-  )
-  return leaderNode.includes('node-3') ? ['node-1', 'node-3', 'node-2'] : ['node-1', 'node-2', 'node-3']
+/** Expects both `status` and `doctor` to print a text within the time limit. */
+function expectStatusAndDoctor(pattern: RegExp): readonly ExpectedCommand[] {
+  return [STATUS_COMMAND, DOCTOR_COMMAND].map((line) => ({ line, contains: [pattern], isTimed: true }))
 }
 
-/** State that one step of a mistake saves for a later step. */
-const saved: { key: string; churn?: NodeJS.Timeout } = { key: '' }
+function createMissingInterfaceScenario(): MistakeScenario {
+  const namesBothInterfaces = mention('enp0s3', 'eth0')
+  let churn: NodeJS.Timeout | undefined
 
-export const INFRASTRUCTURE_MISTAKES: MistakeRounds = {
-  'network mistakes': [
-    {
-      name: 'status reports an interface that no node has, while other objects change constantly',
-      async inject(admin) {
-        const { client } = admin.cluster.server
-        const change = () =>
-          client.apply({
-            ...buildL2Advertisement('lan'),
-            metadata: { name: 'churn', namespace: 'metallb-system', labels: { at: `${Date.now()}` } },
-          })
-        saved.churn = setInterval(() => void change(), 1000)
-        await admin.apply(
-          buildPool('card', formatLanRange(70, 71)),
-          buildL2Advertisement('card', { interfaces: ['enp0s3'] }),
-          buildService('card', { [POOL_ANNOTATION]: 'card' }),
-        )
-      },
-      diagnoseCommand: STATUS_COMMAND,
-      expectedOutput: /enp0s3.*eth0/,
-      service: 'card',
-      async fix(admin) {
-        clearInterval(saved.churn)
-        await createCleanup('card', 'l2advertisement/card l2advertisement/churn ipaddresspool/card')(admin)
-      },
+  return {
+    name: 'status reports an interface that no node has, while other objects change constantly',
+    async inject(admin) {
+      const change = () =>
+        admin.cluster.server.client.apply({
+          ...buildL2Advertisement('lan'),
+          metadata: { name: 'churn', namespace: 'metallb-system', labels: { at: `${Date.now()}` } },
+        })
+      churn ??= setInterval(() => void change(), 1000)
+
+      await admin.apply(
+        ...buildL2Service('card', formatLanRange(70, 71), { advertisement: { interfaces: ['enp0s3'] } }),
+      )
     },
+    // Each node has a finding of its own if their interfaces differ.
+    finding: { code: 'interfaceMissing', concerns: ['Node node-1'], contains: [namesBothInterfaces] },
+    commands: [expectExplain('service card', namesBothInterfaces)],
+    async repair(admin) {
+      clearInterval(churn)
+      await admin.cleanUp()
+      await admin.run(`${KUBECTL_METALLB_SYSTEM} delete l2advertisement churn`)
+    },
+  }
+}
+
+const CLIENT_MAC = '02:00:00:00:01:00'
+
+const NETWORK_ROUND: ScenarioRound = {
+  name: 'network mistakes',
+  scenarios: [
+    createMissingInterfaceScenario(),
     {
       name: 'status reports that three of six BGP sessions are down',
-      async inject(admin) {
-        await Promise.all([admin.startRouter(1, 64500), admin.startRouter(2, 64999)])
-        await admin.apply(buildPeer('good', 1), buildPeer('other', 2))
-      },
-      diagnoseCommand: STATUS_COMMAND,
-      expectedOutput: /^(?=.*3 of 6 established).*myASN/,
-      expectedFinding: /myASN/,
-      async verify(admin) {
-        assert.match(await admin.mustRun('kubectl metallb peers'), /node-1 good 192\.168\.1\.1 Established/)
-        assert.match(await admin.mustRun('kubectl metallb peers node-2'), /BGP PEERS OF node-2 .* good /)
-      },
-      fix: createCleanup('', 'bgppeer/good bgppeer/other'),
+      prepare: (admin) => Promise.all([admin.startRouter(1, 64500), admin.startRouter(2, 64999)]),
+      inject: (admin) => admin.apply(buildPeer('good', 1), buildPeer('other', 2)),
+      finding: { code: 'noSession', concerns: ['BGPPeer other'], contains: [/myASN/] },
+      commands: [
+        { line: STATUS_COMMAND, contains: [/3 of 6 established/i, /myASN/], isTimed: true },
+        { line: 'kubectl metallb peers', status: 0, contains: [/node-1 good 192\.168\.1\.1 Established/] },
+        { line: 'kubectl metallb peers node-2', status: 0, contains: [mention('PEERS OF node-2', 'good')] },
+      ],
     },
     {
       name: 'kubectl describe reports an address conflict with an idle host in an overlapping DHCP range',
-      async inject(admin) {
+      async prepare({ cluster }) {
         for (const last of [80, 81]) {
-          await admin.cluster.client.run(['ip', 'address', 'add', `192.168.1.${last}/32`, 'dev', 'lo'])
+          await cluster.client.run(['ip', 'address', 'add', `192.168.1.${last}/32`, 'dev', 'lo'])
         }
-        await admin.apply(
+      },
+      inject: (admin) =>
+        admin.apply(
           buildPool('dhcp', formatLanRange(80, 83)),
           buildL2Advertisement('dhcp'),
           buildService('first', { [IPS_ANNOTATION]: '192.168.1.80' }),
-        )
-      },
-      diagnoseCommand: 'kubectl describe service first',
-      expectedOutput: /AddressConflict .*02:00:00:00:01:00.*take the address out of the pool/,
-      expectedFinding: /02:00:00:00:01:00/,
-      service: 'first',
+        ),
+      finding: { code: 'addressConflict', concerns: ['Service default/first'], contains: [mention(CLIENT_MAC)] },
+      commands: [
+        expectDescribe('first', mention('AddressConflict', CLIENT_MAC, 'address out of', 'pool')),
+        expectExplain('service first', mention(CLIENT_MAC)),
+      ],
       async verify(admin) {
-        await admin.waitForOutput('kubectl metallb explain pool dhcp', /next free addresses are 192\.168\.1\.82/)
+        // The first of the next free addresses must not be the host's other address.
+        await admin.waitForOutput('kubectl metallb explain pool dhcp', /next free\D+192\.168\.1\.82\b/i)
+
         await admin.apply(buildService('next', { [POOL_ANNOTATION]: 'dhcp' }))
+
         assert.deepEqual(await admin.waitForAddresses('first', 'next'), ['192.168.1.80', '192.168.1.82'])
       },
-      fix: createCleanup('first next', 'l2advertisement/dhcp ipaddresspool/dhcp'),
     },
   ],
-  'mistakes in labels and policies': [
+}
+
+const REMOVE_EXCLUDE_LABEL = /exclude-from-external-load-balancers-/
+/** This cluster does not enforce NetworkPolicies, so the test adds the rule that a network plugin would write. */
+const WEBHOOK_RULE = { nodes: ALL_NODES, table: 'ip wall', hook: 'forward', rule: 'tcp dport 9443' }
+
+const LABEL_AND_POLICY_ROUND: ScenarioRound = {
+  name: 'mistakes in labels and policies',
+  scenarios: [
     {
       name: 'status reports that all nodes have the exclude label',
       inject: (admin) => admin.mustRun(`kubectl label nodes --all --overwrite ${EXCLUDE_LABEL}=`),
-      diagnoseCommand: STATUS_COMMAND,
-      expectedOutput: /exclude-from-external-load-balancers-/,
-      service: 'web',
+      finding: { code: 'allNodesExcluded', contains: [REMOVE_EXCLUDE_LABEL] },
+      commands: [expectExplain('service web', REMOVE_EXCLUDE_LABEL)],
       printsFix: true,
-      fix: (admin) => admin.mustRun(`kubectl label nodes --all ${EXCLUDE_LABEL}-`),
+      repair: (admin) => admin.mustRun(`kubectl label nodes --all ${EXCLUDE_LABEL}-`),
     },
     {
-      // This cluster does not enforce NetworkPolicies, so the test adds the rule that a network plugin would write.
       name: 'status reports a NetworkPolicy that blocks the webhooks',
-      inject: ({ cluster }) =>
-        Promise.all(
-          cluster.nodes.map(({ host }) => host.run(['nft', '-f', '-'], buildDropRule('forward', 'tcp dport 9443'))),
-        ),
-      diagnoseCommand: STATUS_COMMAND,
-      expectedOutput: /webhooks.*9443/,
-      fix: ({ cluster }) => Promise.all(cluster.nodes.map(({ host }) => host.run(['nft', 'delete table ip wall']))),
+      inject: (admin) => addDropRule(admin, WEBHOOK_RULE),
+      finding: { code: 'webhookUnreachable', contains: [mention('webhooks', 'port 9443')] },
+      repair: (admin) => removeDropRule(admin, WEBHOOK_RULE),
     },
   ],
-  'mistakes with a router and an image': [
+}
+
+const ROUTER_AND_IMAGE_ROUND: ScenarioRound = {
+  name: 'mistakes with a router and an image',
+  scenarios: [
     {
       name: 'status reports a firewall that drops TCP port 179',
-      async inject(admin) {
+      async prepare(admin) {
         const { host } = await admin.startRouter(3, 64500)
-        await host.run(['nft', '-f', '-'], buildDropRule('input', 'tcp dport 179'))
-        await admin.apply(buildPeer('walled', 3, { password: 'secret' }))
+        await host.run(['nft', '-f', '-'], formatDropRule({ table: 'ip wall', hook: 'input', rule: 'tcp dport 179' }))
       },
-      diagnoseCommand: STATUS_COMMAND,
-      expectedOutput: /a firewall, or another password. Open the port/,
-      fix: createCleanup('', 'bgppeer/walled'),
+      inject: (admin) => admin.apply(buildPeer('walled', 3, { password: 'secret' })),
+      finding: {
+        code: 'noSession',
+        concerns: ['BGPPeer walled'],
+        contains: [mention('firewall', 'another password', 'Open the port')],
+      },
     },
     {
       name: 'status reports that the speaker image is missing on one node',
       async inject(admin) {
-        const images = (await admin.getNode('node-3').runCtr('images', 'list', '--quiet')).split('\n')
-        const speaker = images.find((image) => image.includes('speaker')) ?? ''
-        await admin.getNode('node-3').runCtr('images', 'remove', speaker)
-        await restartSpeaker(admin, 'node-3')
+        const node = admin.getNode('node-3')
+        const images = (await node.runCtr('images', 'list', '--quiet')).split('\n')
+        await node.runCtr('images', 'remove', images.find((image) => image.includes('speaker')) ?? '')
+
+        await deleteSpeakerPod(admin, 'node-3')
       },
-      diagnoseCommand: STATUS_COMMAND,
-      expectedOutput: /(ImagePullBackOff|ErrImagePull).*image\.registry, or load the image/,
-      async fix(admin) {
+      finding: {
+        code: 'speakerMissing',
+        concerns: ['Node node-3'],
+        contains: [/ImagePullBackOff|ErrImagePull/, mention('image.registry', 'load the image')],
+      },
+      async repair(admin) {
         await admin.getNode('node-3').loadImage('build/image/speaker.tar')
         await restartSpeaker(admin, 'node-3')
-        await waitForSpeaker(admin, 'node-3')
       },
-    },
-  ],
-  'mistakes with the memberlist key': [
-    {
-      name: 'status reports a memberlist key that was changed on only one node',
-      async inject(admin) {
-        saved.key = (
-          await admin.mustRun(`${KUBECTL_METALLB_SYSTEM} get secret memberlist -o 'jsonpath={.data.secretkey}'`)
-        ).trim()
-        await admin.mustRun(
-          `${KUBECTL_METALLB_SYSTEM} patch secret memberlist -p '{"stringData": {"secretkey": "another memberlist key"}}'`,
-        )
-        await restartSpeaker(admin, 'node-2')
-        await waitForSpeaker(admin, 'node-2')
-      },
-      diagnoseCommand: STATUS_COMMAND,
-      expectedOutput: /with (?:a different|another) key\. (?:.* )?Restart the speakers that have the old key/,
-      // The new speaker defers to the other speakers for ten seconds.
-      verify: (admin) =>
-        admin.waitForOutput('kubectl metallb explain svc web', /The speaker on \S+ is in a separate memberlist/),
-      async fix(admin) {
-        await admin.mustRun(
-          `${KUBECTL_METALLB_SYSTEM} patch secret memberlist -p '{"data": {"secretkey": "${saved.key}"}}'`,
-        )
-        await restartSpeaker(admin, 'node-2')
-        await waitForSpeaker(admin, 'node-2')
-      },
-    },
-  ],
-  'mistakes with the controller': [
-    {
-      name: 'status and doctor report that no controller is running',
-      inject: (admin) => admin.mustRun(`${KUBECTL_METALLB_SYSTEM} scale deployment controller --replicas 0`),
-      diagnoseCommand: `${STATUS_COMMAND}; kubectl metallb doctor`,
-      expectedOutput: /(Warning: no controller is the leader in namespace metallb-system: .*\(noLeader\).*){2}/,
-      async fix(admin) {
-        await admin.mustRun(`${KUBECTL_METALLB_SYSTEM} scale deployment controller --replicas 1`)
-        await waitForReadyPods(admin.cluster, 'deployments', 'controller', 1)
-        await admin.waitForOutput(STATUS_COMMAND, /3 of 3 can announce/)
-      },
-    },
-  ],
-  'a firewall between two nodes': [
-    {
-      name: 'status reports that port 7946 is blocked between two nodes while a third relays',
-      async inject(admin) {
-        const [first = '', second = ''] = await pickEndpointsAndRelay(admin)
-        for (const [local, remote] of [
-          [first, second],
-          [second, first],
-        ] as const) {
-          const rule = `ip saddr ${admin.getNode(remote).host.config.address} meta l4proto { tcp, udp } th dport 7946`
-          await admin.getNode(local).host.run(['nft', '-f', '-'], buildDropRule('input', rule))
-        }
-      },
-      diagnoseCommand: STATUS_COMMAND,
-      expectedOutput: /node-1 and node-\d reach each other only through node-\d\..* Open port 7946/,
-    },
-  ],
-  'a node failure': [
-    {
-      name: 'status reports the blocked port 7946 after the relaying node dies',
-      inject: async (admin) => await admin.getNode((await pickEndpointsAndRelay(admin))[2] ?? '').powerOff(),
-      diagnoseCommand: STATUS_COMMAND,
-      expectedOutput: /node-1 and node-\d reach each other only by BFD.*Open port 7946/,
-      async verify(admin) {
-        await admin.waitForOutput('kubectl metallb explain svc web', /announced by node-\d(?! and)/)
-        assert.match(
-          await admin.mustRun('kubectl metallb logs default/web'),
-          /(?=.*cannot read the log of container speaker)(?=.* announcing from node)/s,
-        )
-      },
-    },
-  ],
-  'deletion of the installation': [
-    {
-      name: 'status and doctor report that the namespace is deleted',
-      inject: (admin) => admin.mustRun('kubectl delete namespace metallb-system --wait=false'),
-      diagnoseCommand: `${STATUS_COMMAND}; kubectl metallb doctor`,
-      expectedOutput: /(namespace metallb-system is being deleted.*install metallb-ts again.*){2}/,
     },
   ],
 }
+
+function createMemberlistKeyRound(): ScenarioRound {
+  let originalKey = ''
+  const changeKeyOnOneNode = async (admin: AdminShellFixture, patch: object) => {
+    await admin.mustRun(`${KUBECTL_METALLB_SYSTEM} patch secret memberlist -p '${JSON.stringify(patch)}'`)
+    await restartSpeaker(admin, 'node-2')
+  }
+
+  const scenario: MistakeScenario = {
+    name: 'status reports a memberlist key that was changed on only one node',
+    async prepare(admin) {
+      const line = `${KUBECTL_METALLB_SYSTEM} get secret memberlist -o 'jsonpath={.data.secretkey}'`
+      originalKey = (await admin.mustRun(line)).trim()
+    },
+    inject: (admin) => changeKeyOnOneNode(admin, { stringData: { secretkey: 'another memberlist key' } }),
+    finding: { code: 'speakerUnreachable', cause: 'KeyMismatch', contains: [mention('Restart', 'old key')] },
+    // The new speaker defers to the other speakers for ten seconds.
+    verify: (admin) => admin.waitForOutput('kubectl metallb explain svc web', mention('separate memberlist')),
+    repair: (admin) => changeKeyOnOneNode(admin, { data: { secretkey: originalKey } }),
+  }
+  return { name: 'mistakes with the memberlist key', scenarios: [scenario] }
+}
+
+const CONTROLLER_ROUND: ScenarioRound = {
+  name: 'mistakes with the controller',
+  scenarios: [
+    {
+      name: 'status and doctor report that no controller is running',
+      inject: (admin) => admin.mustRun(`${KUBECTL_METALLB_SYSTEM} scale deployment controller --replicas 0`),
+      finding: { code: 'noLeader' },
+      commands: expectStatusAndDoctor(mention('Warning', 'namespace metallb-system', 'noLeader')),
+      async repair(admin) {
+        await admin.mustRun(`${KUBECTL_METALLB_SYSTEM} scale deployment controller --replicas 1`)
+
+        await waitForReadyPods(admin.cluster, 'deployments', 'controller', 1)
+        await admin.waitForOutput(STATUS_COMMAND, ALL_CAN_ANNOUNCE)
+      },
+    },
+  ],
+}
+
+export const INFRASTRUCTURE_ROUNDS = [
+  NETWORK_ROUND,
+  LABEL_AND_POLICY_ROUND,
+  ROUTER_AND_IMAGE_ROUND,
+  createMemberlistKeyRound(),
+  CONTROLLER_ROUND,
+]
+
+/** Picks the node that node-1 cannot reach, and the one that relays between them. The relay does not run the leader. */
+async function pickPeerAndRelay(admin: AdminShellFixture): Promise<Readonly<{ peer: string; relay: string }>> {
+  const leader = await waitForLeader(admin.cluster)
+  const leaderNode = await admin.mustRun(`${KUBECTL_METALLB_SYSTEM} get pod ${leader} -o 'jsonpath={.spec.nodeName}'`)
+  return leaderNode.includes('node-3') ? { peer: 'node-3', relay: 'node-2' } : { peer: 'node-2', relay: 'node-3' }
+}
+
+async function blockMemberlist(admin: AdminShellFixture, { from, to }: Record<'from' | 'to', string>): Promise<void> {
+  const rule = `ip saddr ${admin.getNode(from).host.config.address} meta l4proto { tcp, udp } th dport 7946`
+  await addDropRule(admin, { nodes: [to], table: 'ip wall', hook: 'input', rule })
+}
+
+const OPEN_MEMBERLIST_PORT = mention('Open port 7946')
+
+/** The second round needs the firewall of the first. */
+export const DESTRUCTIVE_ROUNDS: readonly ScenarioRound[] = [
+  {
+    name: 'a firewall between two nodes',
+    isDestructive: true,
+    scenarios: [
+      {
+        name: 'status reports that port 7946 is blocked between two nodes while a third relays',
+        async inject(admin) {
+          const { peer } = await pickPeerAndRelay(admin)
+          await blockMemberlist(admin, { from: peer, to: 'node-1' })
+          await blockMemberlist(admin, { from: 'node-1', to: peer })
+        },
+        finding: {
+          code: 'speakerIndirectOnly',
+          contains: [mention('node-1 and node', 'only through node'), OPEN_MEMBERLIST_PORT],
+        },
+      },
+    ],
+  },
+  {
+    name: 'a node failure',
+    isDestructive: true,
+    scenarios: [
+      {
+        name: 'status reports the blocked port 7946 after the relaying node dies',
+        async inject(admin) {
+          const { relay } = await pickPeerAndRelay(admin)
+          await admin.getNode(relay).powerOff()
+        },
+        finding: {
+          code: 'gossipPortBlocked',
+          contains: [mention('node-1 and node', 'only by BFD'), OPEN_MEMBERLIST_PORT],
+        },
+        async verify(admin) {
+          // Only one node may announce the address.
+          await admin.waitForOutput('kubectl metallb explain svc web', /announced by node-\d(?! and)/i)
+
+          // `logs` must print what the live nodes have, although it cannot reach the dead one.
+          const logs = await admin.mustRun('kubectl metallb logs default/web')
+          assert.match(logs, mention('cannot read', 'container speaker'))
+          assert.match(logs, mention('announcing from node'))
+        },
+      },
+    ],
+  },
+  {
+    name: 'deletion of the installation',
+    isDestructive: true,
+    scenarios: [
+      {
+        name: 'status and doctor report that the namespace is deleted',
+        inject: (admin) => admin.mustRun('kubectl delete namespace metallb-system --wait=false'),
+        commands: expectStatusAndDoctor(
+          mention('namespace metallb-system', 'being deleted', 'install metallb-ts again'),
+        ),
+      },
+    ],
+  },
+]

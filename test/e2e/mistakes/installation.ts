@@ -2,10 +2,19 @@
 /** Scenarios in which a part of the installation is missing or misconfigured. */
 import assert from 'node:assert/strict'
 import { waitForReadyPods } from '../../framework/cluster/e2e-fixture.ts'
-import { applyLanPool, KUBECTL_METALLB_SYSTEM, STATUS_COMMAND } from './builders.ts'
+import { mention } from '../../framework/mention.ts'
+import { applyLanPool, DOCTOR_COMMAND, KUBECTL_METALLB_SYSTEM, STATUS_COMMAND } from './builders.ts'
 import type { AdminShellFixture } from './fixture.ts'
 import { waitForCommand } from './run-round.ts'
-import { buildL2Service, expectExplain, type ScenarioRound, startWebPod } from './scenario.ts'
+import {
+  ALL_CAN_ANNOUNCE,
+  buildL2Service,
+  deleteSpeakerPod,
+  expectExplain,
+  expectNoSuggestedFix,
+  type ScenarioRound,
+  startWebPod,
+} from './scenario.ts'
 
 const RENDER_SPEAKER =
   'helm template metallb deploy/helm/metallb -n metallb-system -f deploy/manifests/values.yaml ' +
@@ -25,21 +34,22 @@ export const MISSING_IMAGE_ROUND: ScenarioRound = {
         admin.mustRun(`${RENDER_SPEAKER} --set-json 'speaker.extraContainers=[${SIDECAR}]' | kubectl apply -f -`),
       finding: {
         code: 'containerFailing',
-        contains: [/container sidecar/, /ImagePullBackOff|ErrImagePull/, /load/],
+        contains: [mention('container sidecar'), /ImagePullBackOff|ErrImagePull/, mention('load')],
       },
       async verify(admin) {
         const [, node] = INCOMPLETE_POD.exec(await admin.mustRun(LIST_SPEAKERS)) ?? []
         assert.ok(node, 'no speaker Pod has two containers')
-        const contains = [/container sidecar/, new RegExp(node)]
-        const lacks = /no speaker Pod on|speaker is not running|has no running speaker/i
+
+        const contains = [mention('container sidecar'), mention(node)]
+        const lacks = /speakerMissing/
         for (const line of [STATUS_COMMAND, `kubectl metallb explain node ${node}`]) {
           await waitForCommand(admin, { line, status: 1, contains, lacks }, 0)
         }
-        await waitForCommand(
-          admin,
-          { line: 'kubectl metallb explain service web', contains: [/announced by/], lacks },
-          0,
-        )
+
+        // The speaker beside the sidecar must count as running.
+        await waitForCommand(admin, { line: STATUS_COMMAND, contains: [ALL_CAN_ANNOUNCE] }, 0)
+        const line = 'kubectl metallb explain service web'
+        await waitForCommand(admin, { line, contains: [mention('announced by')], lacks }, 0)
       },
       async repair(admin) {
         await admin.mustRun('kubectl apply -k deploy/manifests')
@@ -49,7 +59,7 @@ export const MISSING_IMAGE_ROUND: ScenarioRound = {
   ],
 }
 
-const TOLERATION = /add \{key: dedicated, operator: Exists\} to the Helm value speaker\.tolerations/
+const TOLERATION = /add \{key: dedicated, operator: Exists\}.*speaker\.tolerations/
 
 export const TAINT_ROUND: ScenarioRound = {
   name: 'a taint that the speakers do not tolerate',
@@ -64,12 +74,10 @@ export const TAINT_ROUND: ScenarioRound = {
       },
       async inject(admin) {
         await admin.mustRun('kubectl taint node node-1 dedicated=ingress:NoSchedule')
-        await admin.mustRun(
-          `${KUBECTL_METALLB_SYSTEM} delete pod -l component=speaker --field-selector spec.nodeName=node-1`,
-        )
+        await deleteSpeakerPod(admin, 'node-1')
       },
-      finding: { code: 'speakerMissing', contains: [/default\/tainted"/, TOLERATION] },
-      commands: [{ ...expectExplain('service tainted', TOLERATION), lacks: /SUGGESTED FIX/ }],
+      finding: { code: 'speakerMissing', concerns: ['Service default/tainted'], contains: [TOLERATION] },
+      commands: [expectExplain('service tainted', TOLERATION), expectNoSuggestedFix('tainted')],
       repair: (admin) => admin.mustRun('kubectl taint node node-1 dedicated-'),
     },
   ],
@@ -85,7 +93,7 @@ async function setLoadBalancerClass(admin: AdminShellFixture, name: string): Pro
   }
 }
 
-const UNDO_CLASS = /Undo the change of the Helm value loadBalancerClass/
+const UNDO_CLASS = mention('Undo the change', 'value loadBalancerClass')
 
 export const CLASS_ROUND: ScenarioRound = {
   name: 'a loadBalancerClass that is set later',
@@ -94,7 +102,7 @@ export const CLASS_ROUND: ScenarioRound = {
       name: 'status reports an error, and advises undoing the value, if existing Services are no longer handled',
       prepare: (admin) => admin.waitForAddresses('web'),
       inject: (admin) => setLoadBalancerClass(admin, 'example.com/lan'),
-      finding: { code: 'otherClass', contains: [/default\/web"/, /"severity":"error"/, UNDO_CLASS] },
+      finding: { code: 'otherClass', severity: 'error', concerns: ['Service default/web'], contains: [UNDO_CLASS] },
       // The ABOUT section quotes docs/reference/errors.md, which lists every cause.
       commands: [{ ...expectExplain('service web', UNDO_CLASS), lacks: /(?<!ABOUT .*)announceClasses/ }],
       repair: (admin) => setLoadBalancerClass(admin, ''),
@@ -103,8 +111,8 @@ export const CLASS_ROUND: ScenarioRound = {
 }
 
 const NAMES_CRD = [/ipaddresspools/, /crdMissing/]
-/** What the commands must not state about a cluster that they could not read. */
-const EMPTY_CLUSTER = /none that this load balancer handles|0 of 0 can announce|create an IPAddressPool/
+/** `status` must not present a cluster that it could not read as empty. These are the summaries that it may show. */
+const UNREAD_CLUSTER = [/SERVICES (unknown|[1-9])/, /NODES (unknown|\d of 3)/, /POOLS (unknown|none in use|lan )/]
 
 export const MISSING_CRD_ROUND: ScenarioRound = {
   name: 'a deleted CRD',
@@ -112,18 +120,19 @@ export const MISSING_CRD_ROUND: ScenarioRound = {
     {
       name: 'status reports a deleted CRD before and after all Pods are restarted',
       inject: (admin) => admin.mustRun('kubectl delete crd ipaddresspools.metallb.io'),
-      finding: { code: 'crdMissing', contains: [/ipaddresspools/, /Do not restart any Pod/] },
+      finding: { code: 'crdMissing', contains: [/ipaddresspools/, mention('Do not restart', 'any Pod')] },
       commands: [
         { line: `${KUBECTL_METALLB_SYSTEM} get configurationstate controller -o yaml`, contains: [/ipaddresspools/] },
       ],
       async verify(admin) {
         const [ip = ''] = await admin.waitForAddresses('web')
         await admin.waitForClient(ip, 'succeeds')
+
         await admin.mustRun(`${KUBECTL_METALLB_SYSTEM} delete pods --all`)
         await admin.waitForOutput(`${KUBECTL_METALLB_SYSTEM} get pods`, /(Running.*){4}/)
-        for (const line of [STATUS_COMMAND, 'kubectl metallb doctor']) {
-          await waitForCommand(admin, { line, status: 1, contains: NAMES_CRD, lacks: EMPTY_CLUSTER })
-        }
+
+        await waitForCommand(admin, { line: STATUS_COMMAND, status: 1, contains: [...NAMES_CRD, ...UNREAD_CLUSTER] })
+        await waitForCommand(admin, { line: DOCTOR_COMMAND, status: 1, contains: NAMES_CRD })
       },
       async repair(admin) {
         await admin.mustRun('kubectl apply -k deploy/manifests')

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Scenarios in which the exit status must stay 0: unusual setups that work, and a mistake that no node can see. */
 import assert from 'node:assert/strict'
+import { mention } from '../../framework/mention.ts'
 import {
   buildL2Advertisement,
   buildPool,
@@ -20,8 +21,13 @@ import {
 } from './scenario.ts'
 
 const NODE_1_IP = '192.168.1.11'
-const EXPLAIN_OWN = { line: 'kubectl metallb explain service own', status: 0, contains: [/announced by node-1/] }
-const IMPORT_POLICY = /import policy/
+const EXPLAIN_OWN = {
+  line: 'kubectl metallb explain service own',
+  status: 0,
+  contains: [mention('announced by node-1')],
+}
+const ANNOUNCED = mention('announced by')
+const IMPORT_POLICY = mention('import policy')
 
 export const INTENDED_SETUPS_ROUND: ScenarioRound = {
   name: 'setups that are no reason for an alarm',
@@ -37,14 +43,14 @@ export const INTENDED_SETUPS_ROUND: ScenarioRound = {
           `${KUBECTL_METALLB_SYSTEM} annotate ipaddresspool routed metallb.io/acknowledged-warnings=poolOutsideNetworks`,
         )
       },
-      finding: { code: 'poolOutsideNetworks', contains: [/"acknowledgedBy":"IPAddressPool routed"/] },
-      commands: [{ line: 'kubectl metallb explain service routed', status: 0, contains: [/announced by/] }],
+      finding: { code: 'poolOutsideNetworks', acknowledgedBy: 'IPAddressPool routed' },
+      commands: [{ line: 'kubectl metallb explain service routed', status: 0, contains: [ANNOUNCED] }],
       verify: (admin) => admin.waitForClient('192.168.20.1', 'succeeds'),
     },
     {
       name: 'explain marks no fault for a second pool with autoAssign: false',
       inject: (admin) => admin.apply(buildPool('spare', '192.168.1.130/32'), buildL2Advertisement('spare')),
-      commands: [{ line: 'kubectl metallb explain service web', status: 0, contains: [/announced by/], lacks: /✗/ }],
+      commands: [{ line: 'kubectl metallb explain service web', status: 0, contains: [ANNOUNCED], lacks: /✗/ }],
     },
     {
       name: "status exits with 0 for a Service that gets its node's own address from a dedicated pool, and then requests it",
@@ -68,7 +74,7 @@ export const INTENDED_SETUPS_ROUND: ScenarioRound = {
         await admin.waitForOutput('kubectl metallb peers', /(Established.*){3}/)
       },
       commands: [
-        { line: 'kubectl metallb doctor', status: 0, contains: [/Not checked.*import policy/i] },
+        { line: 'kubectl metallb doctor', status: 0, contains: [mention('Not checked', 'import policy')] },
         { line: 'kubectl metallb explain peer filtered', status: 0, contains: [IMPORT_POLICY] },
         { line: 'kubectl metallb explain service filtered', status: 0, contains: [IMPORT_POLICY] },
       ],

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Scenarios in which ARP requests for an address get no reply, or a reply from the wrong node. */
+import { mention } from '../../framework/mention.ts'
 import { run } from '../../framework/netns/run-command.ts'
 import type { AdminShellFixture } from './fixture.ts'
 import { assertReachable } from './printed-fixes.ts'
@@ -9,6 +10,7 @@ import {
   addDropRule,
   buildL2Service,
   expectExplain,
+  expectWarning,
   expectWarningEvent,
   removeDropRule,
   type ScenarioRound,
@@ -33,7 +35,9 @@ const ARP_INSPECTION_RULE = {
   hook: 'egress device eth0',
   rule: 'arp saddr ip 192.168.1.181',
 }
-const WRONG_INTERFACE = /only on eth1.*eth0.*spec\.interfaces/
+const WRONG_INTERFACE = mention('only on eth1', 'eth0', 'spec.interfaces')
+const ARP_INSPECTION = mention('ARP inspection')
+const MISSING_LABEL = mention('label app=web', 'on the Service')
 
 export const LAYER2_ROUND: ScenarioRound = {
   name: 'mistakes on Layer 2',
@@ -41,8 +45,8 @@ export const LAYER2_ROUND: ScenarioRound = {
     {
       name: "status reports a Layer 2 pool outside the nodes' network",
       inject: (admin) => admin.apply(...buildL2Service('subnet', '192.168.10.200/30')),
-      injectOutput: { contains: [/Warning: .*\(poolOutsideNetworks\)/] },
-      finding: { code: 'poolOutsideNetworks', contains: [/subnet/, /192\.168\.1\.0\/24/] },
+      injectOutput: expectWarning('poolOutsideNetworks'),
+      finding: { code: 'poolOutsideNetworks', pools: ['subnet'], contains: [/192\.168\.1\.0\/24/] },
       commands: [expectExplain('service subnet', /poolOutsideNetworks/)],
     },
     {
@@ -50,7 +54,7 @@ export const LAYER2_ROUND: ScenarioRound = {
       prepare: addStorageNetwork,
       inject: (admin) =>
         admin.apply(...buildL2Service('vlan', '192.168.1.180/32', { advertisement: { interfaces: ['eth1'] } })),
-      finding: { code: 'addressUnresponsive', contains: [/default\/vlan"/, WRONG_INTERFACE] },
+      finding: { code: 'addressUnresponsive', concerns: ['Service default/vlan'], contains: [WRONG_INTERFACE] },
       commands: [expectWarningEvent('vlan', WRONG_INTERFACE), expectExplain('service vlan', WRONG_INTERFACE)],
       verify: (admin) => admin.waitForClient('192.168.1.180', 'fails'),
       async repair(admin) {
@@ -62,11 +66,8 @@ export const LAYER2_ROUND: ScenarioRound = {
       name: 'status reports a switch whose ARP inspection drops the replies',
       prepare: (admin) => addDropRule(admin, ARP_INSPECTION_RULE),
       inject: (admin) => admin.apply(...buildL2Service('inspected', '192.168.1.181/32')),
-      finding: { code: 'addressUnresponsive', contains: [/default\/inspected"/, /ARP inspection/] },
-      commands: [
-        expectWarningEvent('inspected', /ARP inspection/),
-        expectExplain('service inspected', /ARP inspection/),
-      ],
+      finding: { code: 'addressUnresponsive', concerns: ['Service default/inspected'], contains: [ARP_INSPECTION] },
+      commands: [expectWarningEvent('inspected', ARP_INSPECTION), expectExplain('service inspected', ARP_INSPECTION)],
       verify: (admin) => admin.waitForClient('192.168.1.181', 'fails'),
       repair: (admin) => removeDropRule(admin, ARP_INSPECTION_RULE),
     },
@@ -76,16 +77,18 @@ export const LAYER2_ROUND: ScenarioRound = {
         await admin.apply(...buildL2Service('leftover', '192.168.1.182/32', { advertisement: selectNode('node-2') }))
         await waitForCommand(admin, {
           line: 'kubectl metallb explain service leftover',
-          contains: [/announced by node-2/],
+          contains: [mention('announced by node-2')],
         })
       },
       inject: (admin) => admin.getNode('node-1').host.run(['ip', 'address', 'add', '192.168.1.182/32', 'dev', 'eth0']),
       service: 'leftover',
-      finding: { code: 'leftoverAddress', contains: [/default\/leftover"/, /node-1 has .*: 192\.168\.1\.182 on eth0/] },
+      finding: {
+        code: 'leftoverAddress',
+        concerns: ['Service default/leftover'],
+        contains: [mention('node-1 has', '192.168.1.182 on eth0')],
+      },
       printsFix: true,
-      commands: [
-        expectExplain('address 192.168.1.182', /Both (?:\S+ and node-1|node-1 and \S+) answer for the address/),
-      ],
+      commands: [expectExplain('address 192.168.1.182', /Both (?:\S+ and node-1|node-1 and \S+) answer/i)],
       repair: (admin) => admin.getNode('node-1').host.run(['ip', 'address', 'flush', 'to', '192.168.1.182']),
     },
     {
@@ -96,11 +99,14 @@ export const LAYER2_ROUND: ScenarioRound = {
       },
       finding: {
         code: 'noMatchingAdvertisement',
-        contains: [/L2Advertisement unlabeled/, /label app=web on the Service/],
+        contains: [mention('L2Advertisement unlabeled'), MISSING_LABEL],
       },
       commands: [
-        expectExplain('service unlabeled', /label app=web on the Service/),
-        { ...expectWarningEvent('unlabeled', /serviceSelectors of L2Advertisement unlabeled/), lacks: /app=web/ },
+        expectExplain('service unlabeled', MISSING_LABEL),
+        {
+          ...expectWarningEvent('unlabeled', mention('serviceSelectors', 'L2Advertisement unlabeled')),
+          lacks: /app=web/,
+        },
       ],
       async repair(admin) {
         await admin.mustRun('kubectl label service unlabeled app=web')
