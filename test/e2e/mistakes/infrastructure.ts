@@ -184,12 +184,14 @@ const ROUTER_AND_IMAGE_ROUND: ScenarioRound = {
   ],
 }
 
+/** Patches the Secret with the memberlist key, and restarts only one speaker. */
+async function changeKeyOnOneNode(admin: AdminShellFixture, patch: object): Promise<void> {
+  await admin.mustRun(`${KUBECTL_METALLB_SYSTEM} patch secret memberlist -p '${JSON.stringify(patch)}'`)
+  await restartSpeaker(admin, 'node-2')
+}
+
 function createMemberlistKeyRound(): ScenarioRound {
   let originalKey = ''
-  const changeKeyOnOneNode = async (admin: AdminShellFixture, patch: object) => {
-    await admin.mustRun(`${KUBECTL_METALLB_SYSTEM} patch secret memberlist -p '${JSON.stringify(patch)}'`)
-    await restartSpeaker(admin, 'node-2')
-  }
 
   const scenario: MistakeScenario = {
     name: 'status reports a memberlist key that was changed on only one node',

@@ -219,8 +219,8 @@ function compareFindings({ stdout }: ShellResult, expected: ExpectedFinding, exi
 function matchesFinding(finding: Finding, { contains = [], lacks, ...fields }: ExpectedFinding): boolean {
   const actualFields = new Map<string, unknown>(Object.entries(finding))
   const hasFields = Object.entries(fields).every(([key, expected]) => {
-    const actualItems = [actualFields.get(key)].flat()
-    return [expected].flat().every((item) => actualItems.includes(item))
+    const actualItems = new Set([actualFields.get(key)].flat())
+    return [expected].flat().every((item) => actualItems.has(item))
   })
 
   const text = formatRemediation(finding)
