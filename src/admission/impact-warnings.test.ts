@@ -100,7 +100,8 @@ const CASES: Readonly<{
     others: [LAN],
     old: ALL,
     updated: null,
-    warning: /^2 Services lose their last advertisement with the deletion of L2Advertisement all: /,
+    warning:
+      /^2 Services lose their last advertisement with the deletion of L2Advertisement all: .*\. Create another advertisement for the pool\.$/,
   },
   {
     name: 'the last BGPAdvertisement is deleted',

@@ -17,10 +17,17 @@ const ALL = buildL2Advertisement('all')
 const FAR = buildPoolObject('far', ['198.51.100.0/28'])
 const buildRestricted = (host: string) =>
   buildL2Advertisement('edge', { nodeSelectors: [{ matchLabels: { 'kubernetes.io/hostname': host } }] })
-const INEFFECTIVE = /edge.* has no effect on pool lan, because L2Advertisement all selects all nodes/
+const INEFFECTIVE =
+  /edge.*: This restriction has no effect on pool lan, because L2Advertisement all selects all nodes\. .* Restrict or delete L2Advertisement all\. \(ineffectiveRestriction\)/
 
 const CASES = [
-  { name: 'a misspelled node name', existing: [], object: buildRestricted('node1'), expected: /Did you mean node-1\?/ },
+  {
+    name: 'a misspelled node name',
+    existing: [],
+    object: buildRestricted('node1'),
+    expected:
+      /: No Node has the label \S+=node1, so this selector matches nothing\. Did you mean node-1\? \(unknownLabel\)/,
+  },
   {
     name: 'a restriction beside a wider advertisement',
     existing: [ALL],
@@ -33,7 +40,13 @@ const CASES = [
     object: ALL,
     expected: INEFFECTIVE,
   },
-  { name: 'a Layer 2 pool in another network', existing: [ALL], object: FAR, expected: /far.*192\.0\.2\.0\/24/ },
+  {
+    name: 'a Layer 2 pool in another network',
+    existing: [ALL],
+    object: FAR,
+    expected:
+      /far.*: This Layer 2 pool is outside .*\(192\.0\.2\.0\/24\)\. .* a route to the pool\. \(poolOutsideNetworks\)/,
+  },
   {
     name: 'the advertisement of a pool in another network',
     existing: [FAR],

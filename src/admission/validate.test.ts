@@ -730,3 +730,38 @@ test('conversion webhook converts BGPPeers in both directions and rejects other 
 function asObject(value: unknown): KubeObject {
   return JSON.parse(JSON.stringify(value))
 }
+
+const ADVICE_CASES = [
+  {
+    name: 'a range that ends with a bare number',
+    object: buildPoolObject('a', ['192.0.2.20-29']),
+    expected:
+      'IPAddressPool a spec.addresses[0]: "29" in range "192.0.2.20-29" is not an IP address. Write both ends in full, as in 192.0.2.10-192.0.2.20. (',
+  },
+  {
+    name: 'a retention period in days',
+    object: buildPoolObject('a', [A], { retainFor: '7d' }),
+    expected:
+      'spec.retainFor: "7d" is not a valid retention period. Write a duration such as 30m, 24h, or 168h for a week. (invalidDuration)',
+  },
+  {
+    name: 'a pool in the wrong namespace',
+    object: inWrongNamespace(buildPoolObject('a', [A])),
+    expected:
+      ': IPAddressPool a is in namespace default but only takes effect in metallb-system. Create it there. (wrongNamespace)',
+  },
+  {
+    name: 'a BGPPeer whose Secret is missing',
+    object: buildPeerObject('tor', { passwordSecret: { name: 'bgp' } }),
+    expected:
+      ': There is no Secret bgp in the namespace of this BGPPeer. Create it with the key password. (unknownSecret) Until then, the affected nodes keep their BGP configuration.',
+  },
+]
+for (const { name, object, expected } of ADVICE_CASES) {
+  test(`the webhook says what to do about ${name}`, async () => {
+    const { message, warnings } = await callWebhook({ objects: [], operation: 'CREATE', object })
+
+    const text = [message, ...warnings].join('\n')
+    assert.ok(text.includes(expected), text)
+  })
+}

@@ -24,3 +24,24 @@ for (const [name, ports] of Object.entries(REFUSALS)) {
     assert.match(texts[0] ?? '', /127\.0\.0\.1/)
   })
 }
+
+const MESSAGE_CASES: readonly Readonly<{ name: string; port: TargetPortProbe; expected: string }>[] = [
+  {
+    name: 'the port on which the Pods answer instead',
+    port: { target: 80, result: 'refused', openPort: 8080 },
+    expected:
+      "No Pod answers on port 80, but one answers on port 8080. Check the Service's targetPort. If the application listens only on 127.0.0.1, make it listen on all addresses.",
+  },
+  {
+    name: 'a port that no Pod declares',
+    port: { target: 'http', result: 'undeclared' },
+    expected: `No Pod has a port named "http". Correct the Service's targetPort.`,
+  },
+]
+for (const { name, port, expected } of MESSAGE_CASES) {
+  test(`findClosedTargetPorts names ${name}`, () => {
+    const [finding] = findClosedTargetPorts('shop/web', { selector: {}, pods: [], isComplete: true, ports: [port] })
+
+    assert.equal(finding?.message, expected)
+  })
+}

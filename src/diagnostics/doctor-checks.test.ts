@@ -197,7 +197,13 @@ const CASES: readonly Case[] = [
     name: 'reports that the API server cannot call the webhooks',
     objects: HEALTHY,
     fields: { webhookError: { value: 'connection refused' } },
-    expected: [['webhookUnreachable', '', /"connection refused"\. Let the API server reach port 9443 .* caBundle /]],
+    expected: [
+      [
+        'webhookUnreachable',
+        '',
+        /^The API server cannot call the webhooks .*"connection refused"\. Let the API server reach port 9443 .* caBundle .* certificate\.$/,
+      ],
+    ],
   },
   {
     name: 'reports an admission policy that does not apply to the controller',

@@ -55,3 +55,20 @@ test('the advice for a node that is not ready says what to check', () => {
     "Kubernetes has lost contact with node-1. Check the node's power, its network cable and its kubelet.",
   )
 })
+
+test('the messages about a missing image from localhost name the container, the image and both remedies', () => {
+  const advice =
+    'No registry is set for the image. Set the Helm value image.registry, or load the image on the node. Without Helm, set the registry under "images" in your kustomization.'
+
+  assert.deepEqual(describeFailure('localhost/speaker:v1', 'ErrImagePull'), [
+    `The container speaker is in ErrImagePull. Its image is localhost/speaker:v1. ${advice}`,
+    `The speaker is not running on node-1. Its Pod is in ErrImagePull. The container speaker has the image localhost/speaker:v1. ${advice}`,
+  ])
+})
+
+test('the advice for a tainted node without a speaker Pod has the toleration', () => {
+  assert.equal(
+    checkNodeStatus(NODE, ['dedicated'])?.message,
+    "There is no speaker Pod on node-1. The node is tainted, so add {key: dedicated, operator: Exists} to the Helm value speaker.tolerations. If that does not help, check the nodeSelector and the affinity of the speakers' DaemonSet. If the node should not announce addresses, give it the label node.kubernetes.io/exclude-from-external-load-balancers.",
+  )
+})

@@ -89,7 +89,8 @@ const BINDING_CASES: readonly Readonly<{
     name: 'binding from another namespace fails',
     reservation: door(),
     binder: buildService('bank/web', bindReservation()),
-    expected: /^AddressReservation door is not for namespace bank\. An administrator can add/,
+    expected:
+      /^AddressReservation door is not for namespace bank\. An administrator can add the namespace to its spec\.namespaces\.$/,
   },
   {
     name: 'requesting its address from another namespace fails',

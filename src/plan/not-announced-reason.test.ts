@@ -66,7 +66,8 @@ const REASON_CASES: Readonly<{
     spec: { nodes: NODES, l2: [buildL2Advertisement(NAMES, { serviceSelectors: [buildLabelSelector('app', 'x')] })] },
     fields: {},
     endpoints: ON_A,
-    expected: /^noMatchingAdvertisement: default\/web does not match the serviceSelectors of L2Advertisement \S+ for/,
+    expected:
+      /^noMatchingAdvertisement: default\/web does not match the serviceSelectors of L2Advertisement \S+ for pool \w+\./,
   },
   {
     name: 'reports the exclude label on the only node with an endpoint under externalTrafficPolicy Local',

@@ -74,7 +74,8 @@ const CASES: readonly Readonly<{
       putDeployment(cluster, 'metallb-system')
       cluster.api.put(NAMESPACES, { metadata: { name: 'metallb-system' }, status: { phase: 'Terminating' } })
     },
-    expected: /namespace metallb-system is being deleted/,
+    expected:
+      /: namespace metallb-system is being deleted\. When it is gone, install metallb-ts again and apply your pools$/,
   },
   {
     name: 'recognizes MetalLB itself',
@@ -114,7 +115,10 @@ test("readLeader checks the expiry of the Lease against the API server's clock",
 
 test('requireLeader describes the controller Pods if there is no leader', async () => {
   const { cluster, clock } = new FakeCommandContext()
-  await assert.rejects(requireLeader(cluster, clock), /no controller is the leader .*: there are no controller Pods/)
+  await assert.rejects(
+    requireLeader(cluster, clock),
+    /: no controller is the leader in namespace metallb-system: there are no controller Pods\. To find the cause, run "[^"]+"$/,
+  )
   cluster.api.put(PODS, {
     metadata: { namespace: 'metallb-system', name: 'c-1', labels: { app: 'metallb', component: 'controller' } },
     status: { phase: 'Pending', containerStatuses: [{ state: { waiting: { reason: 'ImagePullBackOff' } } }] },

@@ -70,3 +70,12 @@ test('explain pool blames the IPAddressPool for its own problem, and not a BGPPe
 
   assert.match(await print('explain pool broken', context), /because this IPAddressPool has a problem/)
 })
+
+test('peers advises correcting the BGPPeer whose password Secret is missing, and not creating one', async () => {
+  const context = createContext()
+  context.cluster.api.delete(BGP_SESSION_STATES, { namespace: NAMESPACE, name: 'node-1-tor' })
+
+  await print('peers', context)
+
+  assert.equal(context.stdout, 'No BGP sessions found. Correct the configuration first.\n')
+})

@@ -77,7 +77,10 @@ test('explain names the labels that the serviceSelectors of an advertisement req
   const advertisement = buildL2Advertisement('two', { serviceSelectors: [{ matchLabels: { app: 'web' } }] })
   const objects = [POOL, advertisement, buildService(appendRemediation(entry).message)]
   const { findings } = await explainService(objects, { ...UNREAD_FACTS, states })
-  assert.match(findings[0]?.message ?? '', /^no match\. .* require label app=web on the Service itself/)
+  assert.match(
+    findings[0]?.message ?? '',
+    /^no match\. The serviceSelectors require label app=web on the Service itself\. Label the Service, or correct the selectors\.$/,
+  )
 })
 
 for (const { name, reports, reason = 'nodeLabeledExcludeBalancers', speakers = ['node-1', 'node-2'], expected } of [

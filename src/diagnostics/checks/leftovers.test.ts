@@ -143,4 +143,8 @@ test('doctor reports a second node that answers for an address as a symptom of t
     findings.map(({ code, severity }) => `${severity} ${code}`),
     ['error leftoverAddress'],
   )
+  assert.match(
+    findings[0]?.message ?? '',
+    /^n1 has a Service's address on its own interface: 192\.168\.1\.100 on \w+\. .* remove the address on n1\.$/,
+  )
 })

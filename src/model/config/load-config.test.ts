@@ -231,3 +231,14 @@ test('loadConfig returns the parsable objects despite an error, including advert
   assert.equal(model.poolIndex.find({ family: 'ipv4', bits: 0xc0000201n })?.name, 'good')
   assert.equal(loadTestConfig(...objects).model, null)
 })
+
+test('loadConfig suggests the pool that an advertisement misspells', () => {
+  const advertisement = buildL2Advertisement('two', { ipAddressPools: ['tow'] })
+
+  const { problems } = loadTestConfig(buildPoolObject('two', ['192.0.2.0/28']), advertisement)
+
+  assert.equal(
+    problems.find(({ code }) => code === 'unknownPool')?.message,
+    'There is no IPAddressPool tow, so this entry has no effect. Did you mean two?',
+  )
+})

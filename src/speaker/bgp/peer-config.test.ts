@@ -168,7 +168,8 @@ const BLOCKED_CASES: Readonly<{
     fields: unnumbered,
     context: {},
     reason: 'noNeighbor',
-    message: /interface eth0/,
+    message:
+      /^no router advertisement has arrived on interface eth0 .*\. Enable IPv6 router advertisements on the router, or use peerAddress$/,
   },
   {
     name: 'strictStart',

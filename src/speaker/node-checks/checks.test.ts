@@ -119,7 +119,10 @@ const CASES: readonly Case[] = [
     name: 'a key mismatch for a missing speaker if undecryptable gossip arrives',
     fields: { memberlist: { ...withPeerSpeaker({}, ['192.168.1.12']).memberlist, hasKeyMismatch: true } },
     objects: [],
-    expected: { speakerUnreachable: /^No speaker answers on n2\. .*a different key\. Restart the speakers/ },
+    expected: {
+      speakerUnreachable:
+        /^No speaker answers on n2\. This speaker .*a different key\. Restart the speakers that have the old key\.$/,
+    },
   },
   {
     name: 'nothing for a missing speaker whose Node has Ready=Unknown',
@@ -137,7 +140,7 @@ const CASES: readonly Case[] = [
     name: 'speakerBfdDown for a speaker whose BFD session is down',
     fields: withPeerSpeaker({ isBfdUp: false }),
     objects: [],
-    expected: { speakerBfdDown: /from n2\. .*7947\/UDP/ },
+    expected: { speakerBfdDown: /^No BFD packets arrive from n2\. .* Open port 7947\/UDP between the nodes\.$/ },
   },
   {
     name: 'nothing for a speaker with which no BFD session is expected',

@@ -5,8 +5,17 @@ import { classifyProbeReplies, formatProxyArpWarning } from './classify-replies.
 
 const NO_REPLY = { node: 'b', link: 'eth0', owner: 'a', nodes: [], externalHosts: [], hasLocalKernelReply: false }
 const CASES = [
-  { name: 'is on another interface', interfaces: ['eth1'], expected: /only on eth1, but b has the network .* on eth0/ },
-  { name: 'is on this interface', interfaces: ['eth0'], expected: /ARP inspection .* promisc on/ },
+  {
+    name: 'is on another interface',
+    interfaces: ['eth1'],
+    expected:
+      /\. It answers only on eth1, but b has the network .* on eth0\. Correct spec\.interfaces of the L2Advertisement\."/,
+  },
+  {
+    name: 'is on this interface',
+    interfaces: ['eth0'],
+    expected: /"Node a should answer for the address, .*\. Check for ARP inspection .* promisc on\\"\."/,
+  },
 ]
 for (const { name, interfaces, expected } of CASES) {
   test(`classifyProbeReplies explains a missing reply if the advertisement ${name}`, () => {
