@@ -201,7 +201,7 @@ const CASES: readonly Case[] = [
       [
         'webhookUnreachable',
         '',
-        /^The API server .*"connection refused"\. Let the API server reach port 9443 .* caBundle .*\.$/,
+        /^The API server cannot call the webhooks .*"connection refused"\. Let the API server reach port 9443 .* caBundle .* certificate\.$/,
       ],
     ],
   },
