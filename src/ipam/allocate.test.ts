@@ -811,6 +811,15 @@ const FAILURE_CASES: Readonly<{
     message: '"x" in annotation loadBalancerIPs is not an IP address.',
     waitsFor: [],
   },
+  {
+    name: 'a requested address with a prefix length',
+    fixture: { pools: [ipv4Pool] },
+    fields: requestIps('198.51.100.0/32'),
+    code: 'invalidRequest',
+    message:
+      '"198.51.100.0/32" in annotation loadBalancerIPs is not an IP address. Write 198.51.100.0, without a prefix length.',
+    waitsFor: [],
+  },
   // Sharing
   {
     name: 'a requested address that another Service uses',
