@@ -170,3 +170,29 @@ test('the admission webhook warns that a dual-stack Service loses only one addre
     '1 Service loses its address of one IP family with this change of IPAddressPool lan: shop/web. Keep the addresses that are in use in a pool.',
   ])
 })
+
+for (const { name, ranges, expected } of [
+  {
+    name: 'one pool',
+    ranges: ['192.0.2.0/28'],
+    expected:
+      '2 Services lose their last advertisement with the deletion of IPAddressPool lan: shop/db and shop/web. Add pool new1 to an advertisement.',
+  },
+  {
+    name: 'two pools',
+    ranges: ['192.0.2.0/29', '192.0.2.8/29'],
+    expected:
+      '2 Services lose their last advertisement with the deletion of IPAddressPool lan: shop/db and shop/web. Add pools new1 and new2 to an advertisement.',
+  },
+]) {
+  test(`the admission webhook asks to advertise the ${name} by which a pool is replaced`, () => {
+    const successors = ranges.map((range, index) =>
+      withReplacesAnnotation(buildPoolObject(`new${index + 1}`, [range]), 'lan'),
+    )
+    const objects = [buildNodeObject('n'), ...successors, buildL2Advertisement('a', { ipAddressPools: ['lan'] }), LAN]
+
+    const warnings = buildImpactWarnings({ old: LAN, updated: null }, { objects, namespace: NAMESPACE, services })
+
+    assert.equal(warnings.join('\n'), expected)
+  })
+}

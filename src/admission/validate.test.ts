@@ -649,6 +649,18 @@ const MESSAGE_CASES: readonly Readonly<{
       'BFDProfile fast metadata.name: This BFDProfile cannot be deleted while BGPPeer p uses it. Change spec.bfdProfile there first. (bfdProfileInUse)',
   },
   {
+    name: 'the BFD profile and both peers that use it',
+    objects: [
+      buildBfdProfile('fast'),
+      buildPeerObject('p', { bfdProfile: 'fast' }),
+      buildPeerObject('q', { bfdProfile: 'fast', peerAddress: '192.0.2.253' }),
+    ],
+    operation: 'DELETE',
+    object: buildBfdProfile('fast'),
+    expectedMessage:
+      'BFDProfile fast metadata.name: This BFDProfile cannot be deleted while BGPPeers p and q use it. Change spec.bfdProfile there first. (bfdProfileInUse)',
+  },
+  {
     name: 'the first of several problems and counts the rest',
     objects: [],
     operation: 'CREATE',

@@ -13,11 +13,11 @@ import { formatProblem } from '../lib/config-problem.ts'
 import type { ScheduleTaskFn } from '../lib/fair-scheduler.ts'
 import type { Json } from '../lib/kube-json.ts'
 import { getObjectKey, getObjectRefKey, type KubeObject, REPLACED_OBJECTS_ANNOTATION } from '../lib/kube-object.ts'
-import { formatPluralizedCount } from '../lib/plural.ts'
+import { formatPluralizedCount, pluralize } from '../lib/plural.ts'
 import { validateAgainstCrdSchema } from '../manifests/validate-against-crd.ts'
 import { type LoadConfigOptions, loadConfig } from '../model/config/load-config.ts'
 import { parseReplacedNames } from '../model/config/replaces-annotation.ts'
-import { formatList } from '../model/message-format.ts'
+import { formatNamedList } from '../model/message-format.ts'
 import type { BGPPeerSpec } from '../model/resources.generated.ts'
 import type { AdmissionRule } from './rules.ts'
 
@@ -187,8 +187,8 @@ async function validateDeletion(
   const users = peers.filter(({ spec }) => ((spec ?? {}) as Partial<BGPPeerSpec>).bfdProfile === metadata.name)
   if (users.length === 0) return VALID
 
-  const names = formatList(users.map((peer) => peer.metadata.name).toSorted())
-  const message = `This BFDProfile cannot be deleted while BGPPeer ${names} uses it. Change spec.bfdProfile there first.`
+  const names = users.map((peer) => peer.metadata.name).toSorted()
+  const message = `This BFDProfile cannot be deleted while ${formatNamedList('BGPPeer', names)} ${pluralize(names.length, 'uses', 'use')} it. Change spec.bfdProfile there first.`
   const ref = { kind, namespace: metadata.namespace, name: metadata.name }
   const common = { severity: 'error', object: ref, transient: false } as const
   return { ...VALID, errors: [{ ...common, field: 'metadata.name', code: BFD_PROFILE_IN_USE_CODE, message }] }

@@ -76,8 +76,10 @@ export async function suggestInstallationNamespaces(
   const commands = namespaces
     .slice(0, MAX_COMMANDS)
     .map((namespace) => formatCommand(verb, kind, name, '--metallb-namespace', namespace, ...flags))
+  const where =
+    namespaces.length === 1 ? `namespace ${namespaces[0]}` : `each of the namespaces ${formatList(namespaces)}`
   return (
-    `. One exists in namespace ${formatList(namespaces)}, but this installation reads only namespace ${ownNamespace}. ` +
+    `. One exists in ${where}, but this installation reads only namespace ${ownNamespace}. ` +
     `Move it there, or if it belongs to another installation, run: ${formatAlternatives(commands)}`
   )
 }

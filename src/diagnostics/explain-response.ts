@@ -61,7 +61,7 @@ export type ExplainFact = Readonly<{
 
 /** What no speaker can observe about BGP. FRR, for example, discards all eBGP routes unless it has an import policy. */
 export const ROUTER_POLICY_LIMIT =
-  'This command does not check whether the router accepts the routes. See the import policy on the router.'
+  'No speaker can see whether the router accepts the routes. Check the import policy on the router.'
 
 export const ON_DEMAND_PROBE_STEP_TITLE = 'On the network, just now'
 
@@ -82,7 +82,7 @@ export const WITHOUT_ENDPOINTS_FACT = buildFact(
   'the Service asks to be announced even without a ready endpoint (kube-proxy then rejects connections)',
 )
 
-/** Merges identical facts about several nodes into one fact that lists the nodes. */
+/** Merges identical facts about several nodes into one fact that lists the nodes. Their text must suit a list. */
 export function mergeEqualFacts(facts: readonly ExplainFact[]): readonly ExplainFact[] {
   const groups = Map.groupBy(facts, ({ ok, text }) => `${ok} ${text}`)
   return [...groups.values()].flatMap((group) => {

@@ -6,6 +6,7 @@
  */
 
 import type { Diagnostic } from '../lib/diagnostic.ts'
+import { pluralize } from '../lib/plural.ts'
 import { formatDidYouMeanHint, formatList, quoteUserString } from '../model/message-format.ts'
 import { CILIUM_CROSS_NAMESPACE_ANNOTATIONS } from '../model/service/compatibility.ts'
 import {
@@ -185,7 +186,8 @@ export function createPoolMismatchError(
  * as returned by `checkServiceAllocation`.
  */
 export function createPoolExcludesServiceError(pool: string, reason: string, ips: readonly Ip[] = []): AllocationError {
-  const whose = ips.length > 0 ? `${ips.map(formatIp).join(' and ')} belongs to pool ${pool}, which` : `Pool ${pool}`
+  const verb = pluralize(ips.length, 'belongs', 'belong')
+  const whose = ips.length > 0 ? `${ips.map(formatIp).join(' and ')} ${verb} to pool ${pool}, which` : `Pool ${pool}`
   const message = `${whose} ${reason}. Change its serviceAllocation or the labels that it selects, or use another pool.`
   return { code: 'poolNotForService', message }
 }

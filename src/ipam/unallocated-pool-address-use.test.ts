@@ -235,3 +235,18 @@ test("Allocator does not allocate an address that a competing controller wrote i
     [[`web ${B}`, '2 used']],
   )
 })
+
+test('the warning about a pool address in spec.externalIPs says how the Service can get it', () => {
+  const service = buildExternalIpService([B])
+  const allocator = new Allocator(new Map([[service.key, { service, readable: true, lastEvents: null }]]))
+  allocator.configure({ pools: [buildLanPool()], pendingPools: [] }, '')
+  allocator.onServiceChanged(service.key)
+  Array.from(allocator.reconcile())
+
+  const messages = [...allocator.reportConflicts()].flatMap((item) => item?.event.message ?? [])
+
+  assert.equal(
+    messages.join('\n'),
+    '192.0.2.1 in spec.externalIPs belongs to pool lan, but the Service has not been given this address. To have it allocated and announced, set spec.allowExternalIPs: true in IPAddressPool lan.',
+  )
+})

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Formats names and user-supplied strings for messages. */
+
 import { findClosestMatch } from '../lib/did-you-mean.ts'
+import { pluralize } from '../lib/plural.ts'
 
 const MAX_QUOTE_LENGTH = 60
 /** Maximum length of a Kubernetes object name. */
@@ -44,6 +46,11 @@ export function formatList(names: readonly string[]): string {
   if (names.length > MAX_LIST_ITEMS) return `${shown.join(', ')} and ${names.length - MAX_LIST_ITEMS} more`
   if (shown.length < 2) return shown.join('')
   return `${shown.slice(0, -1).join(', ')} and ${shown.at(-1)}`
+}
+
+/** Formats names after the noun that agrees with them: `pool a`, or `pools a and b`. */
+export function formatNamedList(noun: string, names: readonly string[]): string {
+  return `${pluralize(names.length, noun)} ${formatList(names)}`
 }
 
 /**

@@ -305,7 +305,7 @@ const SKIP_CASES: Readonly<{ name: string; testCase: Case; reason: SkipReason; m
     name: 'whose advertisement names only other peers',
     testCase: { spec: { bgp: [buildBgpAdvertisement(N1, { peers: new Set(['core']) })] } },
     reason: 'noPeer',
-    message: /peers core.*with tor/,
+    message: /peer core.*with tor/,
   },
   {
     name: 'whose address family no session carries',

@@ -160,7 +160,7 @@ const SKIP_CASES: Readonly<{ name: string; testCase: Case; reason: SkipReason; m
     testCase: { spec: { l2: [onEth1] }, fields: withoutEth1 },
     reason: 'announceFailed',
     message:
-      /^L2Advertisement \S+ requires interface eth1.*, but no node that could announce 10\.0\.0\.1 has that interface\.$/,
+      /^L2Advertisement \S+ requires one of the interfaces eth1.*, but no node that could announce 10\.0\.0\.1 has any of them\.$/,
   },
   {
     name: 'with notOwner on the other nodes if no node has the interface',
@@ -182,7 +182,7 @@ const SKIP_CASES: Readonly<{ name: string; testCase: Case; reason: SkipReason; m
     name: 'with announceFailed on the would-be owner if no node has carrier',
     testCase: { spec: { l2: [onEth1] }, fields: withoutCarrier(...NODES) },
     reason: 'announceFailed',
-    message: /requires interface eth1.*, but no node that could announce 10\.0\.0\.1 has a carrier on that interface/,
+    message: /interfaces eth1.*, but no node that could announce 10\.0\.0\.1 has a carrier on any of them\.$/,
   },
   {
     name: 'if the local node is in another subnet',
@@ -225,7 +225,7 @@ const SKIP_CASES: Readonly<{ name: string; testCase: Case; reason: SkipReason; m
     testCase: { service: buildService(local), spec: { l2: [buildL2Advertisement(['node-b'])] } },
     reason: 'notOwner',
     message:
-      /node-b has no ready endpoint.*\. The Service's Pods run on node-c, but no L2Advertisement selects those nodes for the Service\. Move the Pods, or extend the nodeSelectors of L2Advertisement \S+$/,
+      /node-b has no ready endpoint.*\. The Service's Pods run on node-c, but no L2Advertisement selects that node for the Service\. Move the Pods, or extend the nodeSelectors of L2Advertisement \S+$/,
   },
   {
     name: 'with policy Local whose endpoint has no node',

@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Finds the facts on which the result of `check` depends, but which the manifests do not contain. */
+
 import * as v from 'valibot'
 import type { ClusterNetwork, LintContext } from '../../diagnostics/lint/lint-context.ts'
 import { loadAndLintReservations } from '../../diagnostics/lint/reservations.ts'
 import { buildObjectKey, getObjectKey, RESERVATION_KIND } from '../../lib/kube-object.ts'
-import { formatList } from '../../model/message-format.ts'
+import { pluralize } from '../../lib/plural.ts'
+import { formatList, formatNamedList } from '../../model/message-format.ts'
 import { ServiceCidrSpecFields } from '../../model/object-schemas.ts'
 import { RESERVATION_ANNOTATION } from '../../model/pool/reservation.ts'
 import type { Service } from '../../model/service/service.ts'
@@ -61,7 +63,7 @@ export function listMissingFacts({ objects, services }: LintContext, guessedFami
   const namespaces = [...listNamespacesWithUnknownLabels(objects)]
   if (namespaces.length > 0) {
     facts.push(
-      `which pools Namespace ${formatList(namespaces)} may use. Pools select Namespaces by label, so add the Namespaces to these files.`,
+      `which pools ${formatNamedList('Namespace', namespaces)} may use. Pools select Namespaces by label, so add the Namespaces to these files.`,
     )
   }
 
@@ -70,7 +72,7 @@ export function listMissingFacts({ objects, services }: LintContext, guessedFami
   if (!hasReservations && boundServices.length > 0) {
     const keys = boundServices.map(({ key }) => key)
     facts.push(
-      `whether the AddressReservation of ${formatList(keys)} exists. Add the AddressReservations to these files.`,
+      `whether the ${pluralize(keys.length, 'AddressReservation')} of ${formatList(keys)} ${pluralize(keys.length, 'exists', 'exist')}. Add the AddressReservations to these files.`,
     )
   }
 

@@ -49,7 +49,7 @@ test('explain peer claims no sessions if no speaker reports one', async () => {
 })
 
 test('explain service believes a speaker that still announces by BGP while the password Secret is missing', async () => {
-  assert.match(await print('explain service web'), /BGP ✓ node-1: announces the address with its last valid BGP config/)
+  assert.match(await print('explain service web'), /BGP ✓ node-1: announced with the last valid BGP configuration /)
 })
 
 test('get peer does not say that a BGPPeer with a missing password Secret is not found', async () => {

@@ -77,7 +77,7 @@ test('renderExplanation prints a cause once, and the advice for its code if ther
   assert.equal(text.split(message).length - 1, 1)
   assert.match(
     text,
-    /✗ lan: has the problem described above \(poolExhausted\)\n.*ABOUT poolExhausted\n {2}No address is free\.\n\n {2}Add a range to the pool\.\n$/s,
+    /✗ lan: see the problem above \(poolExhausted\)\n.*ABOUT poolExhausted\n {2}No address is free\.\n\n {2}Add a range to the pool\.\n$/s,
   )
 })
 
@@ -91,7 +91,7 @@ test('renderExplanation refers to the root cause that has replaced the finding w
     steps: [{ title: 'Layer 2', facts: [fact] }],
   }
   const text = renderExplanation({ ...response, remediation: null }, ['General advice for the symptom.'], plain)
-  assert.match(text, /✗ node-1: has the problem described above \(unadvertisedPool\)\n/)
+  assert.match(text, /✗ node-1: see the problem above \(unadvertisedPool\)\n/)
   assert.doesNotMatch(text, /ABOUT|General advice/)
 })
 

@@ -98,7 +98,7 @@ function condenseSteps({ steps, findings, code, symptom }: ExplainResponse): rea
 }
 
 function formatProblemReference(codes: string): string {
-  return `has the problem described above (${codes})`
+  return `see the problem above (${codes})`
 }
 
 /** Renders the section of docs/reference/errors.md for an error code as wrapped terminal text. */

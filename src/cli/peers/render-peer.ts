@@ -209,7 +209,7 @@ function buildRouteRows(routes: readonly RouteEntry[]): TableRow[] {
 const SUPPRESSION_MESSAGES: Readonly<Record<string, string>> = {
   notEstablished: 'the session is not established',
   familyNotNegotiated: 'the peer did not negotiate this address family',
-  noNextHop: 'this node has no next hop of this address family on the session',
+  noNextHop: "the session's interface has no address of this family to use as the next hop",
   attributesTooLong: 'the path attributes exceed the maximum message size',
 }
 

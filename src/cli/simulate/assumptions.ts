@@ -3,9 +3,10 @@
 
 import type { AllocationErrorCode } from '../../ipam/allocation-error.ts'
 import type { Problem } from '../../lib/config-problem.ts'
+import { pluralize } from '../../lib/plural.ts'
 import type { ManifestObjects } from '../../manifests/merge-objects.ts'
 import type { ConfigModel } from '../../model/config/config-model.ts'
-import { formatList } from '../../model/message-format.ts'
+import { formatList, formatNamedList } from '../../model/message-format.ts'
 import { hasAnnotation, suggestAnnotation } from '../../model/service/service-annotations.ts'
 import { listNamespacesWithUnknownLabels, listPossibleFamilies } from '../api-server-defaults.ts'
 import { hasIpv6Pool, type SimulatedService } from './allocation.ts'
@@ -31,7 +32,7 @@ export type AssumptionInput = Readonly<{
 type AssumptionRule = Readonly<{
   code: string
   findSubjects(input: AssumptionInput): readonly string[]
-  describe(subjects: string): string
+  describe(subjects: readonly string[]): string
 }>
 
 const RULES: readonly AssumptionRule[] = [
@@ -45,26 +46,26 @@ const RULES: readonly AssumptionRule[] = [
     code: 'namespaces',
     findSubjects: ({ cluster }) => [...listNamespacesWithUnknownLabels(listGivenObjects(cluster))],
     describe: (names) =>
-      `The labels of Namespace ${names} are unknown, so the simulation assumes only the label kubernetes.io/metadata.name. Pools select namespaces by label, so add the Namespaces to these files.`,
+      `The labels of ${formatNamedList('Namespace', names)} are unknown, so the simulation assumes only the label kubernetes.io/metadata.name. Pools select namespaces by label, so add the Namespaces to these files.`,
   },
   {
     code: 'endpoints',
     findSubjects: (input) =>
       listKeys(listAdvertised(input).filter((assigned) => !input.announcements.hasEndpointFacts(assigned))),
     describe: (keys) =>
-      `The endpoints of ${keys} are unknown. A Service without endpoints is not announced. Add the EndpointSlices to these files.`,
+      `The endpoints of ${formatList(keys)} are unknown. A Service without endpoints is not announced. Add the EndpointSlices to these files.`,
   },
   {
     code: 'ipFamilies',
     findSubjects: findServicesWithOpenFamilies,
     describe: (keys) =>
-      `The IP families of ${keys} are a guess, and your cluster may choose others. Set spec.ipFamilies.`,
+      `The IP families of ${formatList(keys)} are a guess, and your cluster may choose others. Set spec.ipFamilies.`,
   },
   {
     code: 'references',
     findSubjects: findDanglingReferences,
     describe: (names) =>
-      `These files lack an object needed by ${names}, so the simulation assumes that the object does not exist. If your cluster has the object, add it to these files.`,
+      `These files lack an object needed by ${formatList(names)}, so the simulation assumes that the object does not exist. If your cluster has the object, add it to these files.`,
   },
   {
     code: 'networks',
@@ -73,7 +74,7 @@ const RULES: readonly AssumptionRule[] = [
       return contested.flatMap(({ nodes }) => nodes.filter((node) => !input.settings.networks.has(node)))
     },
     describe: (nodes) =>
-      `The networks of ${nodes} are unknown. Layer 2 mode prefers nodes in the network of the address, so your cluster may choose another node. Pass --networks.`,
+      `The networks of ${formatList(nodes)} are unknown. Layer 2 mode prefers nodes in the network of the address, so your cluster may choose another node. Pass --networks.`,
   },
   {
     code: 'interfaces',
@@ -82,14 +83,14 @@ const RULES: readonly AssumptionRule[] = [
       return restricted.flatMap(({ nodes }) => nodes.filter((node) => !input.settings.interfaces.has(node)))
     },
     describe: (nodes) =>
-      `The network interfaces of ${nodes} are unknown. The simulation assumes that every interface named in an L2Advertisement exists. Pass --interfaces to list the actual interfaces.`,
+      `The network interfaces of ${formatList(nodes)} are unknown. The simulation assumes that every interface named in an L2Advertisement exists. Pass --interfaces to list the actual interfaces.`,
   },
   {
     code: 'healthChecks',
     findSubjects: (input) =>
       listKeys(listAdvertised(input).filter(({ service }) => hasAnnotation(service, 'healthCheckNodePort'))),
     describe: (keys) =>
-      `The simulation cannot run the health check (annotation healthCheckNodePort) of Service ${keys}. It assumes that the check passes on every node.`,
+      `The simulation cannot run the health check (annotation healthCheckNodePort) of ${formatNamedList('Service', keys)}. It assumes that the check passes on every node.`,
   },
   {
     code: 'readiness',
@@ -98,7 +99,7 @@ const RULES: readonly AssumptionRule[] = [
       return nodes.filter(({ isNotReady }) => isNotReady).map(({ name }) => name)
     },
     describe: (nodes) =>
-      `Some nodes are not ready (${nodes}), so the simulation chooses them last to announce an address. In a real cluster, a node is chosen last only if it has never been ready since its speaker started.`,
+      `${formatNamedList('Node', nodes)} ${pluralize(nodes.length, 'is', 'are')} not ready, so the simulation chooses ${pluralize(nodes.length, 'it', 'them')} last to announce an address. In a real cluster, a node is chosen last only if it has never been ready since its speaker started.`,
   },
   {
     code: 'generatedServices',
@@ -108,7 +109,7 @@ const RULES: readonly AssumptionRule[] = [
         .filter(({ annotations }) => Object.keys(annotations).some(suggestAnnotation))
         .map(({ ref }) => `${ref.kind} ${ref.name}`),
     describe: (names) =>
-      `Another program, such as an operator, may create a Service for ${names}. To simulate that Service, add it to these files.`,
+      `Another program, such as an operator, may create a Service for ${formatList(names)}. To simulate that Service, add it to these files.`,
   },
 ]
 
@@ -116,7 +117,7 @@ const RULES: readonly AssumptionRule[] = [
 export function listAssumptions(input: AssumptionInput): readonly Assumption[] {
   return RULES.flatMap((rule) => {
     const subjects = [...new Set(rule.findSubjects(input))].toSorted()
-    return subjects.length === 0 ? [] : { code: rule.code, message: rule.describe(formatList(subjects)) }
+    return subjects.length === 0 ? [] : { code: rule.code, message: rule.describe(subjects) }
   })
 }
 

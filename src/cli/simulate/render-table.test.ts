@@ -182,6 +182,11 @@ for (const { name, args = [], policy = 'Local', expected } of SHARE_CASES) {
       formatEndpointSliceYaml('web', 'n1', 'n2', 'n2', 'n2', 'n3', 'n3', 'n3', 'n3'),
     ]
     writeFileSync(file, objects.join(''))
-    assert.deepEqual((await simulateAsTable(file, ...args)).match(/n\d: .*%/g), expected)
+
+    const table = await simulateAsTable(file, ...args)
+
+    assert.deepEqual(table.match(/n\d: .*%/g), expected)
+    const heading = "  with connection forwarding on all nodes, each gets this share of its subnet's connections:\n"
+    assert.equal(table.includes(heading), expected !== null)
   })
 }

@@ -159,7 +159,7 @@ function describeShares(assigned: SimulatedService, announcements: AnnouncementS
   if (shares.length === 0) return []
 
   return [
-    'share of connections within each subnet, if all nodes have connection forwarding:',
+    "with connection forwarding on all nodes, each gets this share of its subnet's connections:",
     ...shares.map(
       ({ node, readyPods, percent }) => `${node}: ${formatPluralizedCount(readyPods, 'ready Pod')}, ${percent}%`,
     ),

@@ -5,6 +5,7 @@ import { test } from 'node:test'
 import { NAMESPACE } from '../../../test/framework/builders/model/kube-objects.ts'
 import type { FakeCommandContext } from '../../../test/framework/fake/cli-context.ts'
 import { createDiagnosedCluster, readClusterStatus } from '../../../test/framework/fake/diagnosed-cluster.ts'
+import { ROUTER_POLICY_LIMIT } from '../../diagnostics/explain-response.ts'
 import { BGP_SESSION_STATES } from '../../kube/api-resources.ts'
 import { runDoctor } from '../doctor.ts'
 import { runExplain } from '../explain/main.ts'
@@ -51,10 +52,8 @@ for (const { name, command } of [
     const { exitStatus, text } = await runWithSession({}, command)
     assert.equal(exitStatus, 0, text)
     assert.match(text, /not checked.* import policy/i)
-    assert.doesNotMatch(
-      (await runWithSession({ bgpStatus: 'Active' }, command)).text,
-      /does not check whether the router accepts/,
-    )
+    assert.ok(text.includes(ROUTER_POLICY_LIMIT))
+    assert.ok(!(await runWithSession({ bgpStatus: 'Active' }, command)).text.includes(ROUTER_POLICY_LIMIT))
   })
 }
 

@@ -114,7 +114,7 @@ const CASES: readonly Readonly<{ name: string; explain?: string[]; arrange(api: 
       addNodeWithoutSession(api, 'node-2')
       addNodeWithoutSession(api, 'node-3', { 'metallb.io/drain': 'work' })
     },
-    expected: /node-2: has the problem described above \(noSession\).* node-3: Active: closed/,
+    expected: /node-2: see the problem above \(noSession\).* node-3: Active: closed/,
   },
 ]
 for (const { name, explain, arrange, expected } of CASES) {

@@ -210,7 +210,7 @@ const UNCHANGED_CASES: readonly UnchangedCase[] = [
     name: 'if a Pod does not stop',
     arrange: (api) => api.put(PODS, { metadata: { namespace, name: 'speaker-x', labels: OUR_LABELS } }),
     status: 2,
-    output: /the Pods metallb-system\/speaker-x did not stop in time/,
+    output: /the Pod metallb-system\/speaker-x did not stop in time/,
   },
   {
     name: 'in a cluster that has only the leftovers of MetalLB',
@@ -239,7 +239,14 @@ test('uninstall waits for the Pods that helm uninstall has not waited for', asyn
   api.put(PODS, { metadata: { namespace, name: 'speaker-x', labels: OUR_LABELS } })
   context.clock.after(5000, () => api.delete(PODS, { namespace, name: 'speaker-x' }))
   assert.equal(await run(), 0)
-  assert.equal(context.progress[0], 'Waiting for the Pods metallb-system/speaker-x to stop')
+  assert.equal(context.progress[0], 'Waiting for the Pod metallb-system/speaker-x to stop')
+})
+
+test('uninstall names both Pods that it waits for', async () => {
+  const { context, api, run } = setUp()
+  for (const name of ['a', 'b']) api.put(PODS, { metadata: { namespace, name, labels: OUR_LABELS } })
+  await run()
+  assert.equal(context.progress[0], 'Waiting for the Pods metallb-system/a and metallb-system/b to stop')
 })
 
 test("uninstall keeps a namespace that contains a user's object, and removes its own objects from it", async () => {

@@ -9,7 +9,7 @@ import { type ApiResource, DAEMON_SETS, DEPLOYMENTS, PODS } from '../../kube/api
 import { listObjects } from '../../kube/objects.ts'
 import { OperationalError } from '../../lib/errors.ts'
 import type { AnyObject, Json } from '../../lib/kube-json.ts'
-import { formatList } from '../../model/message-format.ts'
+import { formatNamedList } from '../../model/message-format.ts'
 import { describeChartVip } from '../cluster/chart-vip.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { hasOurLabels } from '../cluster/discovery.ts'
@@ -41,7 +41,7 @@ export async function requireDaemonsStopped(
     const labeledPods = await listLabeled(cluster.api, PODS, APP_SELECTORS)
     const pods = labeledPods.filter(isDaemonPod).map(formatName)
     if (pods.length > 0) {
-      remaining = `the Pods ${formatList(pods)}`
+      remaining = `the ${formatNamedList('Pod', pods)}`
     } else {
       // No Pod with our labels is left, but a controller may still hold the leader Lease.
       const leader = await readLeaderIn(cluster, clock, { namespace })

@@ -182,7 +182,7 @@ function buildBgpStep(service: Service, nodes: readonly string[], context: NodeS
   const facts = nodes.map((node): ExplainFact => {
     const plan = planBgp(service, endpoints, { clusterState, node })
     if (!plan.announce && usesLastValidBgpConfig(node, context)) {
-      return buildFact('ok', 'announces the address with its last valid BGP configuration', node)
+      return buildFact('ok', 'announced with the last valid BGP configuration', node)
     }
     if (!plan.announce && plan.reason === 'notOwner' && !isAdvertised(model.bgpByPool, context)) {
       return buildFact('note', `no BGPAdvertisement selects pool ${row.pool}`, node)
@@ -255,6 +255,6 @@ function buildAnnouncingFact(
 ): ExplainFact {
   if (!announcers) return buildFact('note', `should ${what}`, node)
   return announcers.some((announcer) => announcer.node === node && announcer.protocol === protocol)
-    ? buildFact('ok', `should ${what}, and its speaker confirms it`, node)
+    ? buildFact('ok', `should ${what}, and that is confirmed`, node)
     : buildFact('problem', `should ${what}, but no speaker has confirmed that`, node)
 }

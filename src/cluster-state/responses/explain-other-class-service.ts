@@ -9,6 +9,7 @@ import {
 import { isOtherClassAddressBlocked } from '../../ipam/reservation-policy.ts'
 import { getStatusAddresses } from '../../ipam/service-address-index.ts'
 import { explainIgnoredStatusAddress } from '../../ipam/unallocated-pool-address-use.ts'
+import { pluralize } from '../../lib/plural.ts'
 import { formatList } from '../../model/message-format.ts'
 import { assumeEndpointsOn } from '../../model/service/endpoint-slice.ts'
 import {
@@ -89,10 +90,12 @@ export async function explainOtherClassService(service: Service, context: Explai
   }
 
   const nodes = [...new Set(row.announcers?.map(({ node }) => node))]
-  const announcement = nodes.length === 0 ? 'may be announced' : `is announced by ${formatList(nodes)}`
+  const addresses = getStatusAddresses(toAnnounce)
+  const verb = pluralize(addresses.length, 'is', 'are')
+  const announcement = nodes.length === 0 ? 'may be announced' : `${verb} announced by ${formatList(nodes)}`
   return {
     ...common,
-    summary: `${summary}. Pool ${row.pool} lists the class in announceClasses, so ${formatList(getStatusAddresses(toAnnounce))} ${announcement}`,
+    summary: `${summary}. Pool ${row.pool} lists the class in announceClasses, so ${formatList(addresses)} ${announcement}`,
     steps: buildPerNodeExplanationSteps(toAnnounce, nodeInputs),
   }
 }

@@ -227,7 +227,7 @@ const SKIPPED_NODE_CASES: Readonly<{
     answering: 'node-2',
     facts: [
       'null node-1: standby; this node is the first choice, but the address stays on node-2 until failback (Helm value speaker.layer2.failback, flag --l2-failback)',
-      'true node-2: should answer ARP and NDP requests, and its speaker confirms it',
+      'true node-2: should answer ARP and NDP requests, and that is confirmed',
     ],
     flags: { failbackFlag: '--l2-failback' },
   },
@@ -238,7 +238,7 @@ const SKIPPED_NODE_CASES: Readonly<{
     answering: 'node-2',
     facts: [
       `null node-1: would normally announce the address, but node-2 does. Its speaker reports: ${NO_CARRIER}.`,
-      'true node-2: should answer ARP and NDP requests, and its speaker confirms it',
+      'true node-2: should answer ARP and NDP requests, and that is confirmed',
     ],
   },
   {
@@ -248,7 +248,7 @@ const SKIPPED_NODE_CASES: Readonly<{
     answering: 'node-2',
     facts: [
       "null node-1: would normally announce the address, but node-2 does. Check its speaker, its link to the address's network, and the Service's health check.",
-      'true node-2: should answer ARP and NDP requests, and its speaker confirms it',
+      'true node-2: should answer ARP and NDP requests, and that is confirmed',
     ],
   },
   {
@@ -268,7 +268,7 @@ const SKIPPED_NODE_CASES: Readonly<{
     answering: 'node-2',
     facts: [
       'null node-1: not chosen: the node is not ready and has the taint node.kubernetes.io/out-of-service',
-      'true node-2: should answer ARP and NDP requests, and its speaker confirms it',
+      'true node-2: should answer ARP and NDP requests, and that is confirmed',
     ],
   },
 ]

@@ -3,7 +3,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { buildStatusSources } from '../../../test/framework/builders/diagnostics/controller.ts'
+import { buildStatusSources, startController } from '../../../test/framework/builders/diagnostics/controller.ts'
 import { buildPoolObject } from '../../../test/framework/builders/model/kube-objects.ts'
 import { MemoryApiServer } from '../../../test/framework/fake/memory-api-server.ts'
 import { renderClusterStatus } from '../../cli/status/render.ts'
@@ -58,4 +58,16 @@ test('status, explain address and the UI show retained addresses, reserved addre
     listPoolAddresses(status).flatMap(({ used }) => used.map(({ address, users }) => `${address}: ${users}`)),
     [`192.0.2.1: ${retained}`, `192.0.2.2: ${reserved}`],
   )
+})
+
+test('status names both namespaces for which an address is reserved', async () => {
+  const controller = await startController([
+    buildPoolObject('p', ['192.0.2.1-192.0.2.3']),
+    buildReservation('door', { spec: { pool: 'p', namespaces: ['edge', 'shop'] } }),
+  ])
+  await controller.stop()
+
+  const { reservations } = await buildStatusResponse(await buildStatusSources(controller))
+
+  assert.equal(reservations?.[0]?.description, 'reserved for namespaces edge and shop by AddressReservation door')
 })

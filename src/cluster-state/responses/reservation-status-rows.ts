@@ -4,7 +4,7 @@
 import * as v from 'valibot'
 import type { ReservationStatusRow } from '../../diagnostics/status-response.ts'
 import { formatTime } from '../../lib/time-format.ts'
-import { formatList } from '../../model/message-format.ts'
+import { formatNamedList } from '../../model/message-format.ts'
 import { formatRetentionExpiry, getRetentionRecordName } from '../../model/pool/reservation.ts'
 import type { AddressReservationStatus } from '../../model/resources.generated.ts'
 import { type EntriesOf, lenientObject, RawText } from '../../model/schema.ts'
@@ -26,7 +26,7 @@ export function buildReservationRows({
 }: ClusterView['reservationStore']): readonly ReservationStatusRow[] {
   const reserved = Array.from(reservations, ([name, { reservation, status }]) => {
     const { addresses, service, namespaces } = reservation
-    const ownerWithoutService = namespaces.length === 0 ? 'no Service' : `namespace ${formatList(namespaces)}`
+    const ownerWithoutService = namespaces.length === 0 ? 'no Service' : formatNamedList('namespace', namespaces)
     const owner = service || ownerWithoutService
 
     const { service: holder, since, message } = v.parse(StatusFields, status)

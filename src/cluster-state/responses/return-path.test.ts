@@ -23,18 +23,31 @@ const report = (state: string, fields: object = {}) => ({
 const withCondition = (code: string) => ({ conditions: [{ type: `metallb.io/${code}`, status: 'True' }] })
 const withNetwork = (prefix: string) => ({ networks: [{ prefix }] })
 
+const SECOND_POOL = [
+  buildPoolObject('lab', ['198.51.100.16/28'], { gateways: ['198.51.100.1'], autoAssign: false }),
+  buildCoreObject(
+    'Service',
+    'lab',
+    { spec: { type: 'LoadBalancer', loadBalancerIP: '198.51.100.16', ports: [{ port: 80 }] } },
+    { namespace: 'shop' },
+  ),
+]
+
 type Setup = Readonly<{
   /** The status of the speakers on n1 and n2. */
   statuses: readonly object[]
   advertisement?: object
   isAnnounced?: boolean
   protocol?: 'layer2' | 'bgp'
+  /** Adds the pool `lab` with another gateway, and a Service that uses it. */
+  hasSecondPool?: boolean
 }>
 
 async function buildSources(context: TestContext, setup: Setup) {
   const { statuses, advertisement = {}, isAnnounced = true, protocol = 'layer2' } = setup
   const controller = await startController([
     buildPoolObject('dmz', ['192.0.2.16/28'], { gateways: [GATEWAY] }),
+    ...(setup.hasSecondPool ? SECOND_POOL : []),
     buildL2Advertisement('dmz', advertisement),
     buildNodeObject('n1', { dmz: 'yes' }),
     buildNodeObject('n2'),
@@ -44,7 +57,11 @@ async function buildSources(context: TestContext, setup: Setup) {
   const states = statuses.map((status, index) =>
     parseConfigurationState({ metadata: { name: `speaker-n${index + 1}` }, status }),
   )
-  const announcers = new Map([['shop/web', isAnnounced ? [{ node: 'n1', protocol, via: [] }] : []]])
+  const announcing = isAnnounced ? [{ node: 'n1', protocol, via: [] }] : []
+  const announcers = new Map([
+    ['shop/web', announcing],
+    ['shop/lab', announcing],
+  ])
   return {
     ...(await buildStatusSources(controller, announcers)),
     cluster: { ...INSTALLED_FACTS, states },
@@ -156,3 +173,54 @@ test('explain does not claim that replies use the gateway of a node whose nftabl
   const { steps } = await explain(sources, { kind: 'service', name: 'shop/web', nowMs: 0 })
   assert.match(steps.find(({ title }) => title === 'Return path')?.facts[0]?.text ?? '', /may lack the rules/)
 })
+
+const WORDING_CASES = [
+  {
+    name: 'one pool whose gateway has no effect',
+    statuses: [OFF],
+    expected:
+      'The field spec.gateways of pool dmz has no effect, because the speaker runs without --return-path. Set the Helm value speaker.returnPath=true.',
+  },
+  {
+    name: 'two pools whose gateways have no effect',
+    statuses: [OFF],
+    hasSecondPool: true,
+    expected:
+      'The field spec.gateways of pools dmz and lab has no effect, because the speaker runs without --return-path. Set the Helm value speaker.returnPath=true.',
+  },
+  {
+    name: 'one gateway in an unknown state',
+    statuses: [report('Unknown')],
+    expected: 'no speaker reports that gateway 192.0.2.1 answers',
+  },
+  {
+    name: 'two gateways in an unknown state',
+    statuses: [report('Unknown')],
+    hasSecondPool: true,
+    expected: 'no speaker reports that gateways 192.0.2.1 and 198.51.100.1 answer',
+  },
+  {
+    name: 'one unused gateway',
+    statuses: [report('Unknown')],
+    isAnnounced: false,
+    expected: 'Gateway 192.0.2.1 is not checked, because no announced Service uses it.',
+  },
+  {
+    name: 'two unused gateways',
+    statuses: [report('Unknown')],
+    isAnnounced: false,
+    hasSecondPool: true,
+    expected: 'Gateways 192.0.2.1 and 198.51.100.1 are not checked, because no announced Service uses them.',
+  },
+]
+for (const { name, expected, ...setup } of WORDING_CASES) {
+  test(`doctor names ${name}`, async (context) => {
+    const response = await buildDoctorResponse(await buildSources(context, setup))
+
+    const texts = JSON.stringify(response).split('"')
+    assert.equal(
+      texts.find((text) => /spec\.gateways of|gateways? 192\./i.test(text)),
+      expected,
+    )
+  })
+}

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Checks the BGP sessions and their BFD sessions. */
 
-import { formatPluralizedCount } from '../../lib/plural.ts'
+import { formatPluralizedCount, pluralize } from '../../lib/plural.ts'
 import { endSentence } from '../../lib/sentences.ts'
-import { formatList } from '../../model/message-format.ts'
+import { formatNamedList } from '../../model/message-format.ts'
 import { BFD_DOWN_GRACE_MS, describeBfdDown } from '../bfd-down.ts'
 import { ROUTER_POLICY_LIMIT } from '../explain-response.ts'
 import { createFinding, type Finding } from '../finding.ts'
@@ -39,7 +39,7 @@ function checkSessions(snapshot: ClusterSnapshot): CheckOutcome {
   const localPeers = [...new Set(established.flatMap(({ peer, isLocal }) => (isLocal ? peer : [])))]
   if (localPeers.length > 0) {
     notChecked.push(
-      `BGPPeer ${formatList(localPeers)} points to a BGP daemon on the node itself. The sessions between that daemon and the routers are not checked.`,
+      `${formatNamedList('BGPPeer', localPeers)} ${pluralize(localPeers.length, 'points', 'point')} to a BGP daemon on the node itself. The sessions between that daemon and the routers are not checked.`,
     )
   }
   if (established.length > 0) notChecked.push(ROUTER_POLICY_LIMIT)

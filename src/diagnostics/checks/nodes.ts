@@ -98,7 +98,9 @@ function checkNodes(snapshot: ClusterSnapshot): CheckOutcome {
 
   const areSpeakersUnknown = nodes.some(isSpeakerStateUnknown)
   if (findings.length === 0 && areSpeakersUnknown) return reportUnreadable(overview, 'Pod')
-  if (expectedNodes.length === 0) return { notApplicable: 'no node is known to need a speaker' }
+  if (expectedNodes.length === 0) {
+    return { notApplicable: 'no known node has a speaker Pod or is selected by an advertisement' }
+  }
 
   const running = expectedNodes.filter(isReadyWithRunningSpeaker)
   const drained = expectedNodes.filter((node) => node.drained !== null).length

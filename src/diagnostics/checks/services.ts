@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Checks that Services have their addresses, are announced, and are the only users of those addresses. */
 
-import { formatPluralizedCount } from '../../lib/plural.ts'
-import { formatList } from '../../model/message-format.ts'
+import { formatPluralizedCount, pluralize } from '../../lib/plural.ts'
+import { formatList, formatNamedList } from '../../model/message-format.ts'
 import { findClosedTargetPorts } from '../backend-checks.ts'
 import { OTHER_LOAD_BALANCER_REASON } from '../catalogue.ts'
 import { createFinding, type Finding, getAffectedObjectNames } from '../finding.ts'
@@ -159,7 +159,7 @@ function addExternalPools(outcome: CheckOutcome, { overview: { services } }: Clu
   const pools = new Set(external.flatMap(({ pool }) => pool ?? []))
   if (pools.size === 0) return outcome
 
-  const line = `Pool ${formatList([...pools])} is expected to be advertised by another program. Check that this program advertises the addresses of the pool.`
+  const line = `${formatNamedList('Pool', [...pools])} ${pluralize(pools.size, 'is', 'are')} expected to be advertised by another program. Check that this program advertises the addresses of the ${pluralize(pools.size, 'pool')}.`
   return { ...outcome, notChecked: [...(outcome.notChecked ?? []), line] }
 }
 

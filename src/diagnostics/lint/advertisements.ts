@@ -4,7 +4,7 @@
 import type { Problem } from '../../lib/config-problem.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
 import type { BgpAdvertisement } from '../../model/advertisement/advertisement.ts'
-import { formatList } from '../../model/message-format.ts'
+import { formatList, formatNamedList } from '../../model/message-format.ts'
 import { haveCommonNode } from '../../model/node/node-overlap.ts'
 import type { Peer } from '../../model/peer/peer.ts'
 import type { BGPAdvertisementSpec, L2AdvertisementSpec } from '../../model/resources.generated.ts'
@@ -119,7 +119,7 @@ function* warnNoPeer(object: KubeObject, context: LintContext): Generator<Proble
     yield buildLintWarning(object, { field: 'metadata.name', code, message })
   } else if (targeted.length > 0 && areAllTargetsUsable) {
     const field = targetsAllPeers ? 'metadata.name' : 'spec.peers'
-    const message = `This advertisement selects no node that has a session with BGPPeer ${formatList(targeted)}. No router receives the routes of this advertisement. Change the nodeSelectors so that the advertisement and a peer share a node.`
+    const message = `This advertisement selects no node that has a session with ${formatNamedList('BGPPeer', targeted)}. No router receives the routes of this advertisement. Change the nodeSelectors so that the advertisement and a peer share a node.`
     yield buildLintWarning(object, { field, code, message })
   }
 }

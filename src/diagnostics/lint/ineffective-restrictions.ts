@@ -6,7 +6,7 @@ import * as v from 'valibot'
 import type { Problem } from '../../lib/config-problem.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
 import { isManagedByController } from '../../model/config/managed-by.ts'
-import { formatList, getNames } from '../../model/message-format.ts'
+import { formatNamedList, getNames } from '../../model/message-format.ts'
 import type { BGPAdvertisementSpec, L2AdvertisementSpec } from '../../model/resources.generated.ts'
 import { type EntriesOf, lenientObject, RawList, RawValue } from '../../model/schema.ts'
 import { ADDRESS_BITS } from '../../net/ip.ts'
@@ -108,7 +108,7 @@ function findCoverageWarning(narrow: Advertisement, wide: Advertisement): Proble
   const other = `${object.kind} ${wide.object.metadata.name}`
   const amount = wide.spec[field].length === 0 ? 'all' : 'the same and additional'
   const action = isManagedByController(wide.object) ? 'Restrict' : 'Restrict or delete'
-  const message = `This restriction has no effect on pool ${formatList([...pools])}, because ${other} selects ${amount} ${noun}. An address is announced wherever any advertisement allows it. ${action} ${other}.`
+  const message = `This restriction has no effect on ${formatNamedList('pool', [...pools])}, because ${other} selects ${amount} ${noun}. An address is announced wherever any advertisement allows it. ${action} ${other}.`
   return buildLintWarning(object, { field: `spec.${field}`, code: 'ineffectiveRestriction', message })
 }
 

@@ -6,8 +6,9 @@ import { isBuggyIp } from '../../ipam/free-ranges.ts'
 import { describeExcludedAddress, type ExcludedAddress } from '../../ipam/infrastructure-addresses.ts'
 import type { Problem } from '../../lib/config-problem.ts'
 import { type KubeObject, toObjectRef } from '../../lib/kube-object.ts'
+import { pluralize } from '../../lib/plural.ts'
 import { ProblemCollector } from '../../model/config/problem-collector.ts'
-import { formatList, quoteUserString } from '../../model/message-format.ts'
+import { formatList, formatNamedList, quoteUserString } from '../../model/message-format.ts'
 import { NodeSpecFields, PoolSpecFields, ServiceCidrSpecFields } from '../../model/object-schemas.ts'
 import { parsePool } from '../../model/pool/parse-pool.ts'
 import type { AddressBlock, Pool } from '../../model/pool/pool.ts'
@@ -60,8 +61,8 @@ export function* lintPoolOverlaps(
 
     const overlapping = networks.filter(({ range }) => doRangesOverlap(block.range, range))
     for (const [use, group] of Map.groupBy(overlapping, (network) => network.use)) {
-      const texts = formatList([...new Set(group.map(({ text }) => text))])
-      const message = `${quoteUserString(block.text)} overlaps the ${use} network ${texts}. A Service could get an address that the cluster also uses internally. Choose addresses outside that network.`
+      const texts = [...new Set(group.map(({ text }) => text))]
+      const message = `${quoteUserString(block.text)} overlaps the ${use} ${formatNamedList('network', texts)}. A Service could get an address that the cluster also uses internally. Choose addresses outside ${pluralize(texts.length, 'that network', 'those networks')}.`
       yield buildLintWarning(object, { field, code: 'poolOverlapsNetwork', message })
     }
   }

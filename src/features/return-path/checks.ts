@@ -11,8 +11,8 @@ import { createFinding, type Finding, getAffectedObjectNames } from '../../diagn
 import { buildTransitionNote } from '../../diagnostics/rollout.ts'
 import { hasOutdatedCrd } from '../../diagnostics/speaker-findings.ts'
 import type { GatewayStatusRow } from '../../diagnostics/status-response.ts'
-import { formatPluralizedCount } from '../../lib/plural.ts'
-import { formatList } from '../../model/message-format.ts'
+import { formatPluralizedCount, pluralize } from '../../lib/plural.ts'
+import { formatList, formatNamedList } from '../../model/message-format.ts'
 import { parseReportedNetworks } from '../../model/node/node-network.ts'
 import { doesPoolOverlapNetwork, type Pool } from '../../model/pool/pool.ts'
 import { formatIp, type Ip } from '../../net/ip.ts'
@@ -63,9 +63,17 @@ function checkGateways(snapshot: ClusterSnapshot): CheckOutcome {
 
   // On an interface without an address, a node can probe the gateway only while it announces an address.
   const used = unconfirmed.filter((gateway) => isUsedByAnnouncedService(gateway, snapshot))
-  if (used.length > 0) return { unknown: `no speaker reports that gateway ${formatAddresses(used)} answers` }
+  if (used.length > 0) {
+    const addresses = listAddresses(used)
+    const verb = pluralize(addresses.length, 'answers', 'answer')
+    return { unknown: `no speaker reports that ${formatNamedList('gateway', addresses)} ${verb}` }
+  }
 
-  const notChecked = [`Gateway ${formatAddresses(unconfirmed)} is not checked, because no announced Service uses it.`]
+  const unused = listAddresses(unconfirmed)
+  const subject = `${formatNamedList('Gateway', unused)} ${pluralize(unused.length, 'is', 'are')}`
+  const notChecked = [
+    `${subject} not checked, because no announced Service uses ${pluralize(unused.length, 'it', 'them')}.`,
+  ]
   return confirmedCount === 0
     ? { notApplicable: 'no announced Service uses a gateway', notChecked }
     : { findings, summary, notChecked }
@@ -93,8 +101,8 @@ function addNotOnLinkCause(finding: Finding, gateways: readonly PoolGateway[]): 
   return causedBy.length === 0 ? finding : { ...finding, causedBy }
 }
 
-function formatAddresses(gateways: readonly PoolGateway[]): string {
-  return formatList([...new Set(gateways.map(({ ip }) => formatIp(ip)))])
+function listAddresses(gateways: readonly PoolGateway[]): readonly string[] {
+  return [...new Set(gateways.map(({ ip }) => formatIp(ip)))]
 }
 
 /** Returns each gateway of each advertised pool, with the states that the nodes that may announce the pool report. */
@@ -144,7 +152,7 @@ function findSpeakersWithoutReturnPath(
   const remediation = isEnabledElsewhere
     ? 'Finish the rollout of the speakers with the Helm value speaker.returnPath=true.'
     : 'Set the Helm value speaker.returnPath=true.'
-  const message = `The field spec.gateways of pool ${formatList(pools)} has no effect, because the speaker runs without --return-path. ${remediation}`
+  const message = `The field spec.gateways of ${formatNamedList('pool', pools)} has no effect, because the speaker runs without --return-path. ${remediation}`
   return [createFinding('returnPathOff', message, { concerns, pools })]
 }
 

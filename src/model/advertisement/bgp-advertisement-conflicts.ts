@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The BGP peers and nodes against which BGPAdvertisements are checked for incompatible settings. */
+import { pluralize } from '../../lib/plural.ts'
 import type { IpFamily } from '../../net/ip.ts'
 import { findWidestPrefixLength, type IpRange } from '../../net/prefix.ts'
 import type { ProblemCollector, ProblemReporter } from '../config/problem-collector.ts'
-import { formatList, quoteUserString } from '../message-format.ts'
+import { formatNamedList, quoteUserString } from '../message-format.ts'
 import type { Node } from '../node/node.ts'
 import { haveCommonNode, selectConflictReporter } from '../node/node-overlap.ts'
 import { isIbgpPeer, type Peer } from '../peer/peer.ts'
@@ -52,10 +53,10 @@ function checkPrepend(
   const loopingPeers = peers.filter((peer) => !isIbgpPeer(peer) && peer.remoteAs === asn)
   if (!asn || loopingPeers.length === 0) return
 
-  const names = formatList(loopingPeers.map(({ name }) => name))
+  const names = loopingPeers.map(({ name }) => name)
   const message =
-    `asPrepend.asn ${asn} is the AS number of BGPPeer ${names}. A router treats a route with its own AS number as a loop, and drops the route. ` +
-    'Prepend the local AS number, or leave that peer out of spec.peers.'
+    `asPrepend.asn ${asn} is the AS number of ${formatNamedList('BGPPeer', names)}. A router treats a route with its own AS number as a loop, and drops the route. ` +
+    `Prepend the local AS number, or leave ${pluralize(names.length, 'that peer', 'those peers')} out of spec.peers.`
   const reportConflict = selectConflictReporter(reporter, { object, others: loopingPeers, nodes })
   reportConflict('prependsPeerAsn', 'spec.asPrepend.asn', message)
 }
@@ -67,9 +68,9 @@ function checkPrepend(
 function checkLocalPref({ localPref }: BgpAdvertisement, peers: readonly Peer[], reporter: ProblemReporter): void {
   if (localPref === null || peers.length === 0 || peers.some(isIbgpPeer)) return
 
-  const names = formatList(peers.map(({ name }) => name))
+  const names = peers.map(({ name }) => name)
   const message =
-    `localPref ${localPref} has no effect. It is sent only to iBGP peers, and all selected peers use eBGP (BGPPeer ${names}). ` +
+    `localPref ${localPref} has no effect. It is sent only to iBGP peers, and all selected peers use eBGP (${formatNamedList('BGPPeer', names)}). ` +
     'Use med, asPrepend or a community instead.'
   reporter.warning('localPrefOnEbgp', 'spec.localPref', message)
 }
@@ -79,10 +80,10 @@ function checkEcho(pools: readonly Pool[], echoPeers: readonly Peer[], reporter:
   const pool = pools.find(({ blocks }) => blocks.some(({ range }) => range.family === 'ipv6'))
   if (!pool || echoPeers.length === 0) return
 
-  const names = formatList(echoPeers.map(({ name, bfdProfile }) => `${name} (BFDProfile ${bfdProfile})`))
+  const names = echoPeers.map(({ name, bfdProfile }) => `${name} (BFDProfile ${bfdProfile})`)
   const message =
-    `Pool ${pool.name} has IPv6 addresses, but BFD echo mode works only with IPv4. Echo mode is on for BGPPeer ${names}. ` +
-    'Turn echoMode off, or leave that peer out of spec.peers.'
+    `Pool ${pool.name} has IPv6 addresses, but BFD echo mode works only with IPv4. Echo mode is on for ${formatNamedList('BGPPeer', names)}. ` +
+    `Turn echoMode off, or leave ${pluralize(names.length, 'that peer', 'those peers')} out of spec.peers.`
   reporter.error('echoWithIpv6', 'spec.peers', message)
 }
 

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
+import { pluralize } from '../../lib/plural.ts'
 import { formatIp } from '../../net/ip.ts'
 import type { ProblemCollector } from '../config/problem-collector.ts'
 import type { ReplacementGraph } from '../config/replaces-annotation.ts'
-import { formatList, getNames, truncateName } from '../message-format.ts'
+import { formatList, formatNamedList, getNames, truncateName } from '../message-format.ts'
 import type { Node } from '../node/node.ts'
 import { haveCommonNode, selectConflictReporter } from '../node/node-overlap.ts'
 import type { Peer } from './peer.ts'
@@ -25,11 +26,11 @@ export function reportPeerConflicts(peers: readonly Peer[], { nodes, replacement
 
       // If no Node is known, the conflict follows from the selectors alone, and the message cannot name a node.
       const sharedNodes = [...later.nodes].filter((node) => earlier.some((peer) => peer.nodes.has(node)))
-      const where = sharedNodes.length === 0 ? 'the same nodes' : `node ${formatList(sharedNodes)}`
+      const where = sharedNodes.length === 0 ? 'the same nodes' : formatNamedList('node', sharedNodes)
       const earlierNames = getNames(earlier)
       const remediation = replacements.formatRemediation([later.name, ...earlierNames])
       const message =
-        `BGPPeer ${later.name} connects to ${endpoint} from ${where}, and so does BGPPeer ${formatList(earlierNames)}. ` +
+        `BGPPeer ${later.name} connects to ${endpoint} from ${where}, and so ${pluralize(earlierNames.length, 'does', 'do')} ${formatNamedList('BGPPeer', earlierNames)}. ` +
         `Keep only one of them, or give them nodeSelectors that share no node. ${remediation}`
 
       const field = later.address ? 'spec.peerAddress' : 'spec.interface'

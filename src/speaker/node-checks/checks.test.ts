@@ -84,7 +84,7 @@ const CASES: readonly Case[] = [
     fields: { links: [{ ...ETH0, carrier: false }, ETH1] },
     objects: [LAN, buildL2Advertisement('lan')],
     expected: {
-      noCarrier: /^There is no carrier on eth0, so clients of pool lan do not reach this node\. Check the cable/,
+      noCarrier: /^There is no carrier on eth0, so no traffic for pool lan arrives there\. Check the cable/,
     },
   },
   {
@@ -231,7 +231,7 @@ const CASES: readonly Case[] = [
       ]),
     },
     objects: [],
-    expected: { bgpSessionConflict: /conflicts with BGPPeer tor and spine\. first$/ },
+    expected: { bgpSessionConflict: /conflicts with BGPPeers tor and spine\. first$/ },
   },
   {
     name: 'a failure to check for conflicting BGP sessions',
@@ -244,7 +244,7 @@ const CASES: readonly Case[] = [
     fields: {},
     objects: [LAN, buildL2Advertisement('lan', { interfaces: ['eth9'] })],
     expected: {
-      interfaceMissing: /^L2Advertisement lan is only for interface eth9, .* has eth0\. Correct spec\.interfaces/,
+      interfaceMissing: /^L2Advertisement lan is only for interface eth9, .*: eth0\. Correct spec\.interfaces/,
     },
   },
   {
@@ -255,7 +255,7 @@ const CASES: readonly Case[] = [
       buildL2Advertisement('dmz', { interfaces: ['eth8'] }),
       buildL2Advertisement('lan', { interfaces: ['eth9'] }),
     ],
-    expected: { interfaceMissing: /^L2Advertisement dmz and lan is only for interface eth8 and eth9, / },
+    expected: { interfaceMissing: /^L2Advertisements dmz and lan are only for interfaces eth8 and eth9, / },
   },
   {
     name: 'interfaceMissing if the named interface is a bridge port',
@@ -267,7 +267,7 @@ const CASES: readonly Case[] = [
     objects: [LAN, buildL2Advertisement('lan', { interfaces: ['eth0'] })],
     expected: {
       interfaceMissing:
-        /^This node cannot answer ARP for L2Advertisement lan\. .* eth0 is a port of br0; name br0 in spec\.interfaces instead\.$/,
+        /^ARP requests for L2Advertisement lan cannot be answered\. .* eth0 is a port of br0; name br0 in spec\.interfaces instead\.$/,
     },
   },
   {
@@ -280,7 +280,7 @@ const CASES: readonly Case[] = [
     name: 'a Layer 2 pool outside all local networks',
     fields: {},
     objects: [LAN, FAR, buildL2Advertisement('all')],
-    expected: { poolOutsideNetworks: /^Pool far is .* is outside the networks of this node \(192\.168\.1\.0\/24\)/ },
+    expected: { poolOutsideNetworks: /^Pool far is .* outside the local networks \(192\.168\.1\.0\/24\)/ },
   },
   ...[
     { name: 'no address', addresses: [] },
@@ -308,7 +308,7 @@ const CASES: readonly Case[] = [
     fields: {},
     objects: [LAN, FAR, buildBgpAdvertisement('all')],
     expected: {
-      poolInsideNetwork: /^Pool lan is announced by BGP only, but lies in the node's network 192\.168\.1\.0\/24\./,
+      poolInsideNetwork: /^Pool lan is announced by BGP only, but inside the local network 192\.168\.1\.0\/24\./,
     },
   },
   {

@@ -5,9 +5,10 @@ import { getBgpPeerNameOfSession } from '../../bgp/peer-rename-tracker.ts'
 import type { FixedSeverityCode } from '../../diagnostics/catalogue.ts'
 import { createFinding, type Finding } from '../../diagnostics/finding.ts'
 import { supportsArp } from '../../l2/interface-filter.ts'
+import { pluralize } from '../../lib/plural.ts'
 import { describeUnusableInterfaces, type UnusableInterface } from '../../lib/unusable-interface.ts'
 import type { ConfigModel } from '../../model/config/config-model.ts'
-import { formatList } from '../../model/message-format.ts'
+import { formatList, formatNamedList } from '../../model/message-format.ts'
 import { doesPoolOverlapNetwork, type Pool } from '../../model/pool/pool.ts'
 import { formatIp, type Ip, parseIp } from '../../net/ip.ts'
 import { type Link, listAttachedNetworks } from '../../net/links.ts'
@@ -105,7 +106,7 @@ const CHECKS: readonly (readonly [FixedSeverityCode, (input: NodeCheckInput) => 
 
 /**
  * Runs all of the speaker's checks for network and configuration problems on its node, and returns their findings, at
- * most one per code.
+ * most one per code. The CLI prints equal messages of several nodes once, so none calls its own node "this node".
  */
 export function runNodeChecks(input: NodeCheckInput): readonly Finding[] {
   return CHECKS.flatMap(([code, check]) => {
@@ -130,7 +131,7 @@ function checkMissingSpeakers(memberlist: MemberlistState, model: ConfigModel | 
   const nodeNames = missing.map((address) => findNode(address)?.name ?? address)
   const remediation = memberlist.hasKeyMismatch
     ? 'This speaker receives memberlist messages that are encrypted with a different key. Restart the speakers that have the old key.'
-    : `Check that each of these nodes runs a speaker Pod. If so, open port ${memberlist.port} (TCP and UDP) between the nodes.`
+    : `Check that ${pluralize(missing.length, 'the node', 'each of these nodes')} runs a speaker Pod. If so, open port ${memberlist.port} (TCP and UDP) between the nodes.`
   return {
     message: `No speaker answers on ${formatList(nodeNames)}. ${remediation}`,
     peerNodes: nodeNames,
@@ -143,7 +144,7 @@ function checkUdpReachability({ peerSpeakers, port }: MemberlistState): NodeChec
   if (tcpOnly.length === 0) return null
 
   return {
-    message: `The speakers of ${formatList(tcpOnly)} answer by TCP only. Open port ${port}/UDP between the nodes.`,
+    message: `The ${pluralize(tcpOnly.length, 'speaker')} of ${formatList(tcpOnly)} ${pluralize(tcpOnly.length, 'answers', 'answer')} by TCP only. Open port ${port}/UDP between the nodes.`,
     peerNodes: tcpOnly,
     cause: 'UDPBlocked',
   }
@@ -166,7 +167,7 @@ function checkSpeakerBfd({ memberlist }: NodeCheckInput): NodeCheckFailure | nul
   if (!memberlist || bfdDown.length === 0) return null
 
   const names = formatList(bfdDown.map(({ name }) => name))
-  const message = `No BFD packets arrive from ${names}. A failure of those nodes therefore takes seconds longer to detect. Open port ${memberlist.bfdPort}/UDP between the nodes.`
+  const message = `No BFD packets arrive from ${names}. A failure of ${pluralize(bfdDown.length, 'that node', 'those nodes')} therefore takes seconds longer to detect. Open port ${memberlist.bfdPort}/UDP between the nodes.`
   return { message, peerNodes: bfdDown.map(({ name }) => name) }
 }
 
@@ -250,7 +251,7 @@ function findBgpSessionConflict({ bgpConflicts }: NodeCheckInput): NodeCheckFail
   if (message === undefined) return null
 
   const names = [...new Set(bgpConflicts.keys().map(getBgpPeerNameOfSession))]
-  return { message: `Another BGP daemon conflicts with BGPPeer ${formatList(names)}. ${message}` }
+  return { message: `Another BGP daemon conflicts with ${formatNamedList('BGPPeer', names)}. ${message}` }
 }
 
 /**
@@ -277,9 +278,9 @@ function checkUnusableInterfaces({ node, model, links, unusable = [] }: NodeChec
   if (blocked.length === 0) return null
 
   const protocols = formatList([...new Set(blocked.map(({ cause }) => cause.protocol.toUpperCase()))])
-  const ads = formatList([...new Set(blocked.map(({ ad }) => ad))])
+  const ads = formatNamedList('L2Advertisement', [...new Set(blocked.map(({ ad }) => ad))])
   const reasons = describeUnusableInterfaces(blocked.map(({ cause }) => cause))
-  return { message: `This node cannot answer ${protocols} for L2Advertisement ${ads}. The reason is that ${reasons}.` }
+  return { message: `${protocols} requests for ${ads} cannot be answered. The reason is that ${reasons}.` }
 }
 
 /** Returns whether one of the named interfaces exists and has none of the problems. */
@@ -311,7 +312,10 @@ function checkInterfacesExist({ node, model, links }: NodeCheckInput): NodeCheck
   const available = links.filter(supportsArp).map(({ name }) => name)
   const names = unmatched.map(({ name }) => name)
   const interfaces = [...new Set(unmatched.flatMap((ad) => ad.interfaces))]
-  const message = `L2Advertisement ${formatList(names)} is only for interface ${formatList(interfaces)}, which this node lacks. The node has ${formatList(available) || 'no usable interface'}. Correct spec.interfaces, or exclude the node with spec.nodeSelectors.`
+
+  const subject = `${formatNamedList('L2Advertisement', names)} ${pluralize(names.length, 'is', 'are')}`
+  const missing = `${formatNamedList('interface', interfaces)}, which ${pluralize(interfaces.length, 'is', 'are')} missing`
+  const message = `${subject} only for ${missing}. Usable interfaces: ${formatList(available) || 'none'}. Correct spec.interfaces, or exclude each affected node with spec.nodeSelectors.`
   return { message }
 }
 
@@ -325,8 +329,8 @@ function checkCarrier(input: NodeCheckInput): NodeCheckFailure | null {
 
   const linkNames = new Set(disconnected.flatMap(({ localLinks }) => localLinks.map(({ name }) => name)))
   const names = formatList([...linkNames])
-  const pools = formatPoolNames(disconnected.map(({ pool }) => pool))
-  const message = `There is no carrier on ${names}, so clients of pool ${pools} do not reach this node. Check the cable, the port of the switch, and the members of a bond or bridge.`
+  const pools = disconnected.map(({ pool }) => pool.name)
+  const message = `There is no carrier on ${names}, so no traffic for ${formatNamedList('pool', pools)} arrives there. Check the cable, the port of the switch, and the members of a bond or bridge.`
   return { message }
 }
 
@@ -352,7 +356,7 @@ function checkL2PoolsOnLink({ node, model, links, gateways = [] }: NodeCheckInpu
   if (networks.length === 0 || outside.length === 0) return null
 
   const available = formatList(networks.map(formatCidr))
-  const message = `Pool ${formatPoolNames(outside)} is announced on Layer 2, but is outside the networks of this node (${available}). Hosts send ARP/NDP requests only for addresses in their own network. If your router has a route for the pool on this link, nothing needs to change. Otherwise, use addresses from the node's network, or announce the pool by BGP.`
+  const message = `${formatPoolsAsSubject(outside)} announced on Layer 2, but outside the local networks (${available}). Hosts send ARP/NDP requests only for addresses in their own network. If your router has a route for the addresses on this link, nothing needs to change. Otherwise, use addresses from a local network, or announce them by BGP.`
   return { message, pools: outside.map(({ name }) => name) }
 }
 
@@ -377,10 +381,12 @@ function checkBgpPoolsOffLink({ node, model, links }: NodeCheckInput): NodeCheck
   const network = networks.find((candidate) => inside.some((pool) => doesPoolOverlapNetwork(pool, candidate)))
   if (!network) return null
 
-  const message = `Pool ${formatPoolNames(inside)} is announced by BGP only, but lies in the node's network ${formatCidr(network)}. Hosts in that network send ARP requests for the pool's addresses and get no reply. Use addresses outside that network, or add an L2Advertisement.`
+  const message = `${formatPoolsAsSubject(inside)} announced by BGP only, but inside the local network ${formatCidr(network)}. Hosts in that network send ARP requests for the addresses and get no reply. Use addresses outside that network, or add an L2Advertisement.`
   return { message, pools: inside.map(({ name }) => name) }
 }
 
-function formatPoolNames(pools: readonly Pool[]): string {
-  return formatList(pools.map(({ name }) => name))
+/** Returns `Pool a is`, or `Pools a and b are`. */
+function formatPoolsAsSubject(pools: readonly Pool[]): string {
+  const names = pools.map(({ name }) => name)
+  return `${formatNamedList('Pool', names)} ${pluralize(names.length, 'is', 'are')}`
 }

@@ -13,7 +13,7 @@ const POOLS = [buildPool('v4', '192.0.2.0/24'), buildPool('v6', '2001:db8::/64')
 function startChecks(
   losses: readonly number[],
   getAttemptMs: (nowMs: number) => number | null = () => null,
-  pools = POOLS,
+  { pools = POOLS, gateways = ['fe80::1'] } = {},
 ) {
   const clock = new SimClock()
   const startMs = clock.monotonicMs()
@@ -25,9 +25,12 @@ function startChecks(
     listUnresolvedGateways() {
       const nowMs = clock.monotonicMs() - startMs
       const atMs = getAttemptMs(nowMs)
-      return atMs === null
-        ? []
-        : [{ gateway: parseIp('fe80::1') ?? assert.fail(), link: 'eth0', attemptAgeMs: nowMs - atMs }]
+      if (atMs === null) return []
+      return gateways.map((text) => ({
+        gateway: parseIp(text) ?? assert.fail(),
+        link: 'eth0',
+        attemptAgeMs: nowMs - atMs,
+      }))
     },
     report: (findings) => reports.push(findings),
     clock,
@@ -91,7 +94,28 @@ for (const { name, getAttemptMs, expected } of [
 }
 
 test('the link health check ignores a dead gateway of an IP family that no pool has', async () => {
-  const { clock, reports } = startChecks([], (ms) => ms, POOLS.slice(0, 1))
+  const { clock, reports } = startChecks([], (ms) => ms, { pools: POOLS.slice(0, 1) })
   await clock.advance(100_000)
   assert.deepEqual(reports, [])
 })
+
+for (const { name, gateways, expected } of [
+  {
+    name: 'one dead gateway',
+    gateways: ['fe80::1'],
+    expected:
+      'The default gateway fe80::1 on eth0 does not answer ARP/NDP. Replies that take the default route do not reach their clients. Correct that route, or repair the router.',
+  },
+  {
+    name: 'two dead gateways',
+    gateways: ['192.0.2.1', 'fe80::1'],
+    expected:
+      'The default gateways 192.0.2.1 on eth0 and fe80::1 on eth0 do not answer ARP/NDP. Replies that take the default route do not reach their clients. Correct that route, or repair the router.',
+  },
+]) {
+  test(`the link health check names ${name}`, async () => {
+    const { clock, reports } = startChecks([], (ms) => ms, { gateways })
+    await clock.advance(100_000)
+    assert.equal(reports[0]?.[0]?.message, expected)
+  })
+}

@@ -3,12 +3,14 @@
  * Detects a link that loses packets and a default gateway that does not resolve, without sending anything. Neither
  * problem causes an event, so these checks poll, unlike the other node checks.
  */
+
 import { isDeepStrictEqual } from 'node:util'
 import { Job } from '../../daemon/job.ts'
 import { createFinding, type Finding } from '../../diagnostics/finding.ts'
 import type { PingCounts } from '../../gossip/ping-loss.ts'
 import type { Clock } from '../../lib/clock.ts'
-import { formatList, getNames } from '../../model/message-format.ts'
+import { pluralize } from '../../lib/plural.ts'
+import { formatNamedList, getNames } from '../../model/message-format.ts'
 import type { Pool } from '../../model/pool/pool.ts'
 import { formatIp, type Ip } from '../../net/ip.ts'
 
@@ -120,6 +122,6 @@ function describeGateways(dead: readonly FailedAttempt[], pools: readonly Pool[]
   if (needed.length === 0) return []
 
   const affected = [...new Set(needed.flatMap(listPoolsOf))]
-  const message = `The default gateway ${formatList(getNames(needed))} does not answer ARP/NDP. Replies that take the default route do not reach their clients. Correct that route, or repair the router.`
+  const message = `The default ${formatNamedList('gateway', getNames(needed))} ${pluralize(needed.length, 'does', 'do')} not answer ARP/NDP. Replies that take the default route do not reach their clients. Correct that route, or repair the router.`
   return [createFinding('defaultGatewayUnreachable', message, { pools: getNames(affected) })]
 }

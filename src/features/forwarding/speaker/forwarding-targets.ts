@@ -8,6 +8,8 @@
  * being reset.
  */
 
+import { pluralize } from '../../../lib/plural.ts'
+import { capitalize } from '../../../lib/sentences.ts'
 import { formatList } from '../../../model/message-format.ts'
 import { ADDRESS_BITS, type Ip, type IpFamily, isSameIp, parseIp } from '../../../net/ip.ts'
 import { type Link, listAttachedNetworks } from '../../../net/links.ts'
@@ -145,9 +147,10 @@ export function explainTargetsBlockedByRpFilter(
   nodes: readonly string[],
   ingress: readonly string[],
 ): string {
+  const targets = pluralize(nodes.length, 'that node', 'those nodes')
   const cause =
     ingress.length === 1
-      ? `They arrive on ${formatList(ingress)}, where no address of those nodes is known`
+      ? `They arrive on ${formatList(ingress)}, where no address of ${targets} is known`
       : `They may arrive on any of ${formatList(ingress)}`
   const alternative =
     ingress.length === 1
@@ -155,8 +158,8 @@ export function explainTargetsBlockedByRpFilter(
       : 'advertise the address on one interface only'
 
   return (
-    `Connections to ${address} are not forwarded to ${formatList(nodes)}. ${cause}. Those nodes would drop them, because the ` +
-    `interface of their InternalIP has a strict reverse-path filter. Set rp_filter=2 on that interface there, or ${alternative}.`
+    `Connections to ${address} are not forwarded to ${formatList(nodes)}. ${cause}. ${capitalize(targets)} would drop them, because the ` +
+    `interface of ${pluralize(nodes.length, 'its', 'their')} InternalIP has a strict reverse-path filter. Set rp_filter=2 on that interface there, or ${alternative}.`
   )
 }
 

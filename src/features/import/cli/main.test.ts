@@ -73,7 +73,10 @@ const CASES: readonly ImportCase[] = [
       'IPAddressPool lan':
         'addresses: [10.1.0.1/32], autoAssign: false, serviceAllocation: {namespaces: [shop], serviceSelectors: [{matchLabels: {tier: a}}]}',
     },
-    report: [/cannot select a Service by name/, /spec.blocks\[0\].size: this field is not translated/],
+    report: [
+      /: a pool cannot select a Service by name, so it has autoAssign: false\. Existing Services keep their addresses\. Before you recreate one, give it the annotation metallb\.io\/address-pool$/m,
+      /spec.blocks\[0\].size: this field is not translated/,
+    ],
   },
   {
     name: 'translates interface patterns that are names',

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Classifies the replies to an ARP/NDP probe of an announced address. Performs no I/O. */
 
-import { formatList } from '../../../model/message-format.ts'
+import { pluralize } from '../../../lib/plural.ts'
+import { formatList, formatNamedList } from '../../../model/message-format.ts'
 import type { ArpProxy, ProbeResponders } from '../../../speaker/address-probe/reply-sender-identifier.ts'
 import type { L2ProbeFailure } from '../report.ts'
 
@@ -138,6 +139,7 @@ function explainDuplicateResponder(other: string, memberlist: ProberMemberlistVi
 export function formatProxyArpWarning(proxies: readonly ArpProxy[]): string {
   if (proxies.length === 0) return ''
 
-  const who = formatList(proxies.map(({ mac, link }) => `${mac} on interface ${link}`))
-  return `Host ${who} answers for many addresses. It is a router with proxy ARP, or an attacker. The speakers ignore its replies, but clients that accept them may not reach the Services. Turn proxy ARP off for the pools.`
+  const hosts = proxies.map(({ mac, link }) => `${mac} on interface ${link}`)
+  const count = hosts.length
+  return `${formatNamedList('Host', hosts)} ${pluralize(count, 'answers', 'answer')} for many addresses. ${pluralize(count, 'It', 'Each')} is a router with proxy ARP, or an attacker. The speakers ignore ${pluralize(count, 'its', 'their')} replies, but clients that accept them may not reach the Services. Turn proxy ARP off for the pools.`
 }

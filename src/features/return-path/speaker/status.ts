@@ -2,7 +2,7 @@
 /** Turns the state of the gateways into `status.returnPath` and the findings of the ConfigurationState. No I/O. */
 
 import { createFinding, type Finding } from '../../../diagnostics/finding.ts'
-import { formatList } from '../../../model/message-format.ts'
+import { formatList, formatNamedList } from '../../../model/message-format.ts'
 import { getNeighborProtocol } from '../../../net/neighbor-fast-path.ts'
 import type { GatewayStatus } from '../../../speaker/node-checks/checks.ts'
 import type { GatewayObservation } from './gateway-monitor.ts'
@@ -61,7 +61,7 @@ export function listGatewayFindings(gateways: readonly GatewaySnapshot[]): reado
 /** Returns the most serious problem of a gateway, or null. */
 export function findGatewayProblem(gateway: GatewaySnapshot): Finding | null {
   const { address, pools, links, isOnLink, isAnnouncing, observation } = gateway
-  const subject = `Gateway ${address} of pool ${formatList(pools)}`
+  const subject = `Gateway ${address} of ${formatNamedList('pool', pools)}`
   const protocol = getNeighborProtocol(address).toUpperCase()
 
   const exceedsGatewayLimit = observation === null

@@ -139,3 +139,21 @@ test('parseFrrSummary counts a peer once per VRF, and rejects text', () => {
   assert.deepEqual(parseFrrSummary(JSON.stringify(summary)), { sessions: 4, peersWithRoutes: 2 })
   assert.deepEqual(parseFrrSummary('bgpd is not running'), { error: 'vtysh did not print JSON' })
 })
+
+for (const { name, layer2Services, expected } of [
+  { name: 'one Service', layer2Services: ['shop/a'], expected: 'no node announces Service shop/a on Layer 2' },
+  {
+    name: 'two Services',
+    layer2Services: ['shop/a', 'shop/b'],
+    expected: 'no node announces Services shop/a and shop/b on Layer 2',
+  },
+]) {
+  test(`evaluateNode names ${name} that no node announces`, () => {
+    const baseline = { node: 'n1', bgpPeers: 1, bgpSessions: 1, layer2Services }
+    const evidence = { target: parseTarget({}, '0.16.1'), bgp: { sessions: 1, peersWithRoutes: 1 } }
+
+    const verdict = evaluateNode(baseline, HEALTHY, evidence)
+
+    assert.equal(verdict.type === 'waiting' && verdict.reason, expected)
+  })
+}

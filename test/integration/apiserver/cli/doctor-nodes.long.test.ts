@@ -12,6 +12,7 @@ import { getNestedList, getNestedString } from '../../../../src/lib/unstructured
 import { applyManifests } from '../../../framework/apiserver/apply-manifests.ts'
 import { buildMetallbObject, buildPool } from '../../../framework/apiserver/object-builders.ts'
 import { waitForObjects } from '../../../framework/apiserver/wait-for-objects.ts'
+import { mention } from '../../../framework/mention.ts'
 import { MemberlistFixture, type NodeName } from '../speaker/speaker-memberlist-fixture.ts'
 
 const STATES = '/apis/metallb.io/v1beta1/namespaces/metallb-system/configurationstates'
@@ -124,10 +125,7 @@ test("the speaker reports another process's connection to a BGP peer, but not it
 })
 
 test('the speaker reports a missing interface and pools that are in the wrong network for their protocol', async () => {
-  assert.match(
-    await waitForNodeCondition('node-2', 'interfaceMissing', true),
-    /eth7, which this node lacks\. The node has eth0\. /,
-  )
+  assert.match(await waitForNodeCondition('node-2', 'interfaceMissing', true), mention('eth7', 'missing', 'eth0'))
   assert.match(await waitForNodeCondition('node-2', 'poolOutsideNetworks', true), /^Pool lan /)
   assert.match(await waitForNodeCondition('node-2', 'poolInsideNetwork', true), /^Pool routed /)
   await applyManifests(fixture.server.client, [

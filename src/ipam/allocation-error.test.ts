@@ -1,0 +1,27 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Tests the wording of allocation errors that name one address or two. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { parseIp } from '../net/ip.ts'
+import { createPoolExcludesServiceError } from './allocation-error.ts'
+
+const CASES = [
+  {
+    name: 'one address',
+    addresses: ['192.0.2.1'],
+    expected:
+      '192.0.2.1 belongs to pool lan, which does not select this Service. Change its serviceAllocation or the labels that it selects, or use another pool.',
+  },
+  {
+    name: 'two addresses',
+    addresses: ['192.0.2.1', '2001:db8::1'],
+    expected:
+      '192.0.2.1 and 2001:db8::1 belong to pool lan, which does not select this Service. Change its serviceAllocation or the labels that it selects, or use another pool.',
+  },
+]
+for (const { name, addresses, expected } of CASES) {
+  test(`createPoolExcludesServiceError names ${name}`, () => {
+    const ips = addresses.map((text) => parseIp(text) ?? assert.fail(text))
+    assert.equal(createPoolExcludesServiceError('lan', 'does not select this Service', ips).message, expected)
+  })
+}
