@@ -38,6 +38,23 @@ for (const { name, values, expected } of CASES) {
   })
 }
 
+test('emitHelmValuesReference lists the alpha values last, with the other values of an alpha section', () => {
+  const values =
+    '# Alpha. Pings.\nping: false\nspeaker:\n  # Alpha.\n  enabled: true\n  # Mode.\n  mode: "on"\n# Size.\npingSize: 1\n'
+
+  const page = emitHelmValuesReference(values, SCHEMA)
+
+  const headingsAndPaths = page.match(/(?<=^## ).*|(?<=^\| `)[\w.]+/gm)
+  assert.deepEqual(headingsAndPaths, [
+    'General',
+    'pingSize',
+    'Alpha features',
+    'ping',
+    'speaker.enabled',
+    'speaker.mode',
+  ])
+})
+
 test('emitHelmValuesReference rejects a value without a description', () => {
   assert.throws(
     () => emitHelmValuesReference('speaker:\n  enabled: true\n', SCHEMA),

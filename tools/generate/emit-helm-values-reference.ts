@@ -97,12 +97,24 @@ export function emitHelmValuesReference(valuesYaml: string, schema: ValuesSchema
     })
 
   const rows = isMap(document.contents) ? collectRows(document.contents, schema, '', '') : []
-  const sections = Map.groupBy(rows, ({ path }) => getSectionTitle(path))
+  const alphaRows = selectAlphaRows(rows)
+  const otherRows = rows.filter((row) => !alphaRows.includes(row))
+
+  const sections = Map.groupBy(otherRows, ({ path }) => getSectionTitle(path))
+  if (alphaRows.length > 0) sections.set('Alpha features', alphaRows)
+
   const tables = [...sections].map(
     ([title, inSection]) =>
       `## ${title}\n\n| value | type | default | description |\n|---|---|---|---|\n${inSection.map(formatRow).join('')}`,
   )
   return [INTRODUCTION, ...tables].join('\n')
+}
+
+/** Returns the values whose description has the sentence "Alpha.". If that is `X.enabled`, all of `X` is alpha. */
+function selectAlphaRows(rows: readonly ValueRow[]): ValueRow[] {
+  const marked = rows.filter(({ description }) => description.includes('Alpha.'))
+  const features = marked.map(({ path }) => path.replace(/\.enabled$/, ''))
+  return rows.filter(({ path }) => features.some((feature) => `${path}.`.startsWith(`${feature}.`)))
 }
 
 const SECTION_TITLES: Readonly<Record<string, string>> = {
