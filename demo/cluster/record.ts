@@ -6,6 +6,7 @@
  */
 import { writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
+import type { ClusterNode } from '../../test/framework/cluster/cluster-node.ts'
 import { buildE2eCluster } from '../../test/framework/cluster/e2e-cluster.ts'
 import {
   E2E_TIMEOUT_MS,
@@ -23,15 +24,26 @@ import { prepareHost } from './prepare-host.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
 const TITLE = 'helm install sets up metallb-ts, and a Service answers before and after its node loses power'
+const REGISTRY = 'registry.example.org'
 const INSTALL = `helm install metallb deploy/helm/metallb -n metallb-system --create-namespace \\
-    --set 'addresses={192.168.1.240-192.168.1.250}' --hide-notes`
+    --set image.registry=${REGISTRY} --set 'addresses={192.168.1.240-192.168.1.250}'`
 const LIST_SERVICES = 'kubectl metallb get services'
+
+/** Names the node's preloaded images as if it had pulled them from `REGISTRY`, which the recording cannot reach. */
+async function tagImages(node: ClusterNode): Promise<void> {
+  const names = (await node.runCtr('images', 'list', '--quiet')).split('\n')
+  for (const name of names.filter((candidate) => candidate.startsWith('localhost/metallb-ts/'))) {
+    await node.runCtr('images', 'tag', name, name.replace('localhost', REGISTRY))
+  }
+}
 
 async function record(directory: string): Promise<number> {
   const log = createDemoLogger()
   const fixture = await buildE2eCluster(directory, log)
 
   const { client, server, neighbors, nodes } = fixture
+  await Promise.all(nodes.map(tagImages))
+
   const path = [dirname(server.kubectl), dirname(ensureHelmBinary()), join(ROOT, 'bin'), process.env['PATH']].join(':')
   const env = ['env', '-C', ROOT, `PATH=${path}`, `KUBECONFIG=${server.kubeconfig}`]
   const runOnClient = (command: string) => client.run([...env, 'sh', '-c', `${command} 2>&1`])
