@@ -131,6 +131,9 @@ const SEARCHES: readonly Readonly<{ query: string; expected: string }>[] = [
   { query: 'dsr', expected: '/guides/load-balancing.html#direct-server-return-dsr' },
   { query: 'failed calling webhook', expected: '/troubleshooting.html#failed-calling-webhook' },
   { query: 'talos', expected: '/guides/install-talos.html#install-on-talos' },
+  { query: 'which node has the IP', expected: '/faq.html#which-node-has-the-ip' },
+  { query: 'UDP', expected: '/faq.html#does-udp-work' },
+  { query: 'PROXY protocol', expected: '/faq.html#does-it-support-the-proxy-protocol' },
 ]
 for (const { query, expected } of SEARCHES) {
   test(`the first result of a search for "${query}" is ${expected}`, () =>
