@@ -33,19 +33,23 @@ test('docs/reference/logs.md documents exactly the structured log keys that the 
   assert.deepEqual(documented.filter((name) => !standardKeys.has(name)).toSorted(), known.toSorted())
 })
 
-/** A call of a logger whose message is a string or a template. The second group is its text. */
-const LOG_CALL = /[lL]og\??\.(?:debug\?\.|info|warn|error)\(\s*(['`"])((?:\\.|(?!\1).)*)\1/gs
+/** A call of a logger whose message is a string or a template, or a choice between two strings. */
+const LOG_CALL =
+  /[lL]og\??\.(?:debug\?\.|info|warn|error)\(\s*(?:\w+\s+\? )?(?<quote>['`"])(?<text>(?:\\.|(?!\k<quote>).)*)\k<quote>(?:\s+: '(?<otherText>[^']*)')?/gs
 /** A capitalized first word that is no acronym or name. `Released IP` is the counterpart of the Event `Assigned IP`. */
 const CAPITALIZED_WORD = /^(?!(?:Node|Layer 2|Service|Pod|Secret|Lease|Released IP)\b)[A-Z][a-z]*\b/
 
 function findMisformattedLogMessages(source: string): readonly string[] {
-  const messages = [...source.matchAll(LOG_CALL)].map(([, , text = '']) => text)
+  const messages = [...source.matchAll(LOG_CALL)].flatMap(({ groups = {} }) => [
+    groups['text'] ?? '',
+    groups['otherText'] ?? '',
+  ])
   return messages.filter((text) => CAPITALIZED_WORD.test(text) || /[.!]$/.test(text))
 }
 
 test('findMisformattedLogMessages finds a capital letter and a full stop, but accepts an acronym', () => {
-  const source = "log.info('Started'); this.#log.warn(`lost a peer.`); log.info('BGP is up')"
-  assert.deepEqual(findMisformattedLogMessages(source), ['Started', 'lost a peer.'])
+  const source = "log.info('Started'); this.#log.warn(`lost a peer.`); log.info(isUp ? 'BGP is up' : 'Down')"
+  assert.deepEqual(findMisformattedLogMessages(source), ['Started', 'lost a peer.', 'Down'])
 })
 
 test('log messages start with a lower-case letter or a name, and end without a full stop', () => {
