@@ -80,7 +80,7 @@ export async function suggestInstallationNamespaces(
     namespaces.length === 1 ? `namespace ${namespaces[0]}` : `each of the namespaces ${formatList(namespaces)}`
   return (
     `. One exists in ${where}, but this installation reads only namespace ${ownNamespace}. ` +
-    `Move it there, or if it belongs to another installation, run: ${formatAlternatives(commands)}`
+    `Move it to that namespace. If it belongs to another installation, run: ${formatAlternatives(commands)}`
   )
 }
 

@@ -43,7 +43,7 @@ test('the benchmark runner names a crashed benchmark and fails, but prints and r
   const { status, stdout, stderr, rows } = recordBenchmarks(benchmarks, ['a', 'b', 'c'].map(formatOldRow))
 
   assert.match(stdout, /^ +a +1 MB .*\n +c +3 MB /)
-  assert.equal(stderr, '✖ b.bench.ts exited with SIGKILL and no figures\n')
+  assert.equal(stderr, '✖ b.bench.ts failed with SIGKILL before it reported its figures\n')
   assert.equal(status, 1)
   assert.deepEqual(
     rows.map((row) => row.replace(/`make bench`.*/, 'now |')),
@@ -57,7 +57,7 @@ test('the benchmark runner prints the first run of a benchmark that crashes when
   const { status, stdout, stderr, rows } = recordBenchmarks({ a: missThenCrash }, [formatOldRow('a')])
 
   assert.match(stdout, /^a\.bench\.ts, first run only:\n✖ a +11 MB /)
-  assert.match(stderr, /^✖ a\.bench\.ts exited with status 1 and no figures$/m)
+  assert.match(stderr, /^✖ a\.bench\.ts failed with status 1 before it reported its figures$/m)
   assert.equal(status, 1)
   assert.deepEqual(rows, [formatOldRow('a')])
 })

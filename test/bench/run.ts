@@ -42,7 +42,8 @@ async function measure(file: string): Promise<readonly Measurement[]> {
     child.on('exit', (code, signal) => {
       const cause = signal ?? `status ${code}`
       if (measurements !== undefined && code === 0) resolve(measurements)
-      else reject(new Error(`${file} exited with ${cause} and ${measurements ? 'figures' : 'no figures'}`))
+      else
+        reject(new Error(`${file} failed with ${cause} ${measurements ? 'after' : 'before'} it reported its figures`))
     })
   })
 }

@@ -135,7 +135,7 @@ const CASES = [
     command: 'explain pool stray',
     pattern: /One exists/,
     expected:
-      'error: pool "stray" not found. One exists in namespace a, but this installation reads only namespace metallb-system. Move it there, or if it belongs to another installation, run: kubectl metallb explain pool stray --metallb-namespace a -o json',
+      'error: pool "stray" not found. One exists in namespace a, but this installation reads only namespace metallb-system. Move it to that namespace. If it belongs to another installation, run: kubectl metallb explain pool stray --metallb-namespace a -o json',
   },
   {
     name: 'two other namespaces',
@@ -143,7 +143,7 @@ const CASES = [
     command: 'explain pool stray',
     pattern: /One exists/,
     expected:
-      'error: pool "stray" not found. One exists in each of the namespaces a and b, but this installation reads only namespace metallb-system. Move it there, or if it belongs to another installation, run: kubectl metallb explain pool stray --metallb-namespace a -o json (or: kubectl metallb explain pool stray --metallb-namespace b -o json)',
+      'error: pool "stray" not found. One exists in each of the namespaces a and b, but this installation reads only namespace metallb-system. Move it to that namespace. If it belongs to another installation, run: kubectl metallb explain pool stray --metallb-namespace a -o json (or: kubectl metallb explain pool stray --metallb-namespace b -o json)',
   },
   {
     name: 'one address of another class',

@@ -121,7 +121,7 @@ const CASES: readonly Case[] = [
     objects: [],
     expected: {
       speakerUnreachable:
-        /^No speaker answers on n2\. This speaker .*a different key\. Restart the speakers that have the old key\.$/,
+        /^No speaker answers on n2\. Some memberlist messages arrive encrypted with a different key\. Restart the speakers that have the old key\.$/,
     },
   },
   {

@@ -130,7 +130,7 @@ function checkMissingSpeakers(memberlist: MemberlistState, model: ConfigModel | 
 
   const nodeNames = missing.map((address) => findNode(address)?.name ?? address)
   const remediation = memberlist.hasKeyMismatch
-    ? 'This speaker receives memberlist messages that are encrypted with a different key. Restart the speakers that have the old key.'
+    ? 'Some memberlist messages arrive encrypted with a different key. Restart the speakers that have the old key.'
     : `Check that ${pluralize(missing.length, 'the node', 'each of these nodes')} runs a speaker Pod. If so, open port ${memberlist.port} (TCP and UDP) between the nodes.`
   return {
     message: `No speaker answers on ${formatList(nodeNames)}. ${remediation}`,
@@ -356,7 +356,7 @@ function checkL2PoolsOnLink({ node, model, links, gateways = [] }: NodeCheckInpu
   if (networks.length === 0 || outside.length === 0) return null
 
   const available = formatList(networks.map(formatCidr))
-  const message = `${formatPoolsAsSubject(outside)} announced on Layer 2, but outside the local networks (${available}). Hosts send ARP/NDP requests only for addresses in their own network. If your router has a route for the addresses on this link, nothing needs to change. Otherwise, use addresses from a local network, or announce them by BGP.`
+  const message = `${formatPoolsAsSubject(outside)} announced on Layer 2, but outside the local networks (${available}). Hosts send ARP/NDP requests only for addresses in their own network. If your router has a route for the addresses on this link, nothing needs to change. Otherwise, use addresses from a local network, or switch to a BGPAdvertisement.`
   return { message, pools: outside.map(({ name }) => name) }
 }
 

@@ -108,13 +108,13 @@ for (const { name, gateways, expected } of [
     name: 'one dead gateway',
     gateways: ['fe80::1'],
     expected:
-      'The default gateway fe80::1 on eth0 does not answer ARP/NDP. Replies that take the default route do not reach their clients. Correct that route, or repair the router.',
+      'The default gateway fe80::1 on eth0 does not answer ARP/NDP. Replies that take the default route do not reach their clients. Correct the route, or repair the router.',
   },
   {
     name: 'two dead gateways',
     gateways: ['192.0.2.1', 'fe80::1'],
     expected:
-      'The default gateways 192.0.2.1 on eth0 and fe80::1 on eth0 do not answer ARP/NDP. Replies that take the default route do not reach their clients. Correct that route, or repair the router.',
+      'The default gateways 192.0.2.1 on eth0 and fe80::1 on eth0 do not answer ARP/NDP. Replies that take the default route do not reach their clients. Correct the route, or repair the routers.',
   },
 ]) {
   test(`the link health check names ${name}`, async () => {

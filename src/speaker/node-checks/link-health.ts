@@ -122,6 +122,6 @@ function describeGateways(dead: readonly FailedAttempt[], pools: readonly Pool[]
   if (needed.length === 0) return []
 
   const affected = [...new Set(needed.flatMap(listPoolsOf))]
-  const message = `The default ${formatNamedList('gateway', getNames(needed))} ${pluralize(needed.length, 'does', 'do')} not answer ARP/NDP. Replies that take the default route do not reach their clients. Correct that route, or repair the router.`
+  const message = `The default ${formatNamedList('gateway', getNames(needed))} ${pluralize(needed.length, 'does', 'do')} not answer ARP/NDP. Replies that take the default route do not reach their clients. Correct the route, or repair ${pluralize(needed.length, 'the router', 'the routers')}.`
   return [createFinding('defaultGatewayUnreachable', message, { pools: getNames(affected) })]
 }

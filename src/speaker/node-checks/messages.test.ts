@@ -141,13 +141,13 @@ const CASES: readonly Case[] = [
     name: 'one Layer 2 pool outside the networks',
     objects: [FAR, LAYER2],
     expected:
-      'Pool a is announced on Layer 2, but outside the local networks (192.168.1.0/24). Hosts send ARP/NDP requests only for addresses in their own network. If your router has a route for the addresses on this link, nothing needs to change. Otherwise, use addresses from a local network, or announce them by BGP.',
+      'Pool a is announced on Layer 2, but outside the local networks (192.168.1.0/24). Hosts send ARP/NDP requests only for addresses in their own network. If your router has a route for the addresses on this link, nothing needs to change. Otherwise, use addresses from a local network, or switch to a BGPAdvertisement.',
   },
   {
     name: 'two Layer 2 pools outside the networks',
     objects: [...BOTH_FAR, LAYER2],
     expected:
-      'Pools a and b are announced on Layer 2, but outside the local networks (192.168.1.0/24). Hosts send ARP/NDP requests only for addresses in their own network. If your router has a route for the addresses on this link, nothing needs to change. Otherwise, use addresses from a local network, or announce them by BGP.',
+      'Pools a and b are announced on Layer 2, but outside the local networks (192.168.1.0/24). Hosts send ARP/NDP requests only for addresses in their own network. If your router has a route for the addresses on this link, nothing needs to change. Otherwise, use addresses from a local network, or switch to a BGPAdvertisement.',
   },
   {
     name: 'one BGP pool inside a network',

@@ -94,7 +94,7 @@ function translatePoolSelector(
   if (selector.selectsName) {
     translation.drop(
       field,
-      'a pool cannot select a Service by name, so it has autoAssign: false. Existing Services keep their addresses. Before you recreate one, give it the annotation metallb.io/address-pool',
+      'a pool cannot select a Service by name, so the pool gets autoAssign: false. Existing Services keep their addresses. Before you recreate one, give it the annotation metallb.io/address-pool',
     )
   }
 

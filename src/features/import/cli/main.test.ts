@@ -74,7 +74,7 @@ const CASES: readonly ImportCase[] = [
         'addresses: [10.1.0.1/32], autoAssign: false, serviceAllocation: {namespaces: [shop], serviceSelectors: [{matchLabels: {tier: a}}]}',
     },
     report: [
-      /: a pool cannot select a Service by name, so it has autoAssign: false\. Existing Services keep their addresses\. Before you recreate one, give it the annotation metallb\.io\/address-pool$/m,
+      /: a pool cannot select a Service by name, so the pool gets autoAssign: false\. Existing Services keep their addresses\. Before you recreate one, give it the annotation metallb\.io\/address-pool$/m,
       /spec.blocks\[0\].size: this field is not translated/,
     ],
   },

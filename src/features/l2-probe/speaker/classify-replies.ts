@@ -141,5 +141,5 @@ export function formatProxyArpWarning(proxies: readonly ArpProxy[]): string {
 
   const hosts = proxies.map(({ mac, link }) => `${mac} on interface ${link}`)
   const count = hosts.length
-  return `${formatNamedList('Host', hosts)} ${pluralize(count, 'answers', 'answer')} for many addresses. ${pluralize(count, 'It', 'Each')} is a router with proxy ARP, or an attacker. The speakers ignore ${pluralize(count, 'its', 'their')} replies, but clients that accept them may not reach the Services. Turn proxy ARP off for the pools.`
+  return `${formatNamedList('Host', hosts)} ${pluralize(count, 'answers', 'answer')} for many addresses. ${pluralize(count, 'It', 'Each')} is a router with proxy ARP, or an attacker. The speakers ignore ${pluralize(count, 'its', 'these')} replies, but clients that accept them may not reach the Services. Turn proxy ARP off for the pools.`
 }

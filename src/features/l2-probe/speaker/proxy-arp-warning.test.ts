@@ -16,7 +16,7 @@ const CASES = [
     name: 'two hosts',
     proxies: [ROUTER, { mac: '02:00:00:00:00:02', link: 'eth1' }],
     expected:
-      'Hosts 02:00:00:00:00:01 on interface eth0 and 02:00:00:00:00:02 on interface eth1 answer for many addresses. Each is a router with proxy ARP, or an attacker. The speakers ignore their replies, but clients that accept them may not reach the Services. Turn proxy ARP off for the pools.',
+      'Hosts 02:00:00:00:00:01 on interface eth0 and 02:00:00:00:00:02 on interface eth1 answer for many addresses. Each is a router with proxy ARP, or an attacker. The speakers ignore these replies, but clients that accept them may not reach the Services. Turn proxy ARP off for the pools.',
   },
 ]
 for (const { name, proxies, expected } of CASES) {

@@ -94,7 +94,7 @@ function splitRules(role: Manifest) {
   })
 }
 
-/** The article tells the controller from the fleet controller. */
+/** The leading "the" keeps "the controller" from matching "the fleet controller". */
 function mentionMissingPermission(daemon: Daemon, ...permissions: readonly string[]): RegExp {
   return mention(`the ${DAEMON_TITLES[daemon]} lacks`, 'RBAC permission', ...permissions)
 }
