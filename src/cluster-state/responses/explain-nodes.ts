@@ -74,12 +74,12 @@ function explainSkippedNodes(
       const failbackFlag = speakers?.get(node)?.failbackFlag
       const findings = formatSpeakerFindings(node, speakers)
       if (failbackFlag && findings === '') {
-        const text = `standby; this node is the first choice, but the address stays on ${announcer} until failback (Helm value speaker.layer2.failback, flag ${failbackFlag})`
+        const text = `standby; first choice, but the address stays on ${announcer} until failback (Helm value speaker.layer2.failback, flag ${failbackFlag})`
         return [node, buildFact('note', text, node)]
       }
 
       const reason =
-        findings || ". Check its speaker, its link to the address's network, and the Service's health check."
+        findings || ". Check the speaker, the link to the address's network, and the Service's health check."
       const text = `would normally announce the address, but ${announcer} does${reason}`
       return [node, buildFact('problem', text, node)]
     }),

@@ -226,7 +226,7 @@ const SKIPPED_NODE_CASES: Readonly<{
     links: {},
     answering: 'node-2',
     facts: [
-      'null node-1: standby; this node is the first choice, but the address stays on node-2 until failback (Helm value speaker.layer2.failback, flag --l2-failback)',
+      'null node-1: standby; first choice, but the address stays on node-2 until failback (Helm value speaker.layer2.failback, flag --l2-failback)',
       'true node-2: should answer ARP and NDP requests, and that is confirmed',
     ],
     flags: { failbackFlag: '--l2-failback' },
@@ -247,7 +247,7 @@ const SKIPPED_NODE_CASES: Readonly<{
     links: {},
     answering: 'node-2',
     facts: [
-      "null node-1: would normally announce the address, but node-2 does. Check its speaker, its link to the address's network, and the Service's health check.",
+      "null node-1: would normally announce the address, but node-2 does. Check the speaker, the link to the address's network, and the Service's health check.",
       'true node-2: should answer ARP and NDP requests, and that is confirmed',
     ],
   },

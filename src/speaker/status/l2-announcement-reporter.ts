@@ -10,7 +10,7 @@ import { isDeepStrictEqual } from 'node:util'
 import type { AddressClaim } from '../../l2/claimed-address-table.ts'
 import type { EventWrite } from '../../lib/kube-object.ts'
 import { endSentence } from '../../lib/sentences.ts'
-import { formatList } from '../../model/message-format.ts'
+import { formatList, formatNamedList } from '../../model/message-format.ts'
 import type { PlannedService } from '../announce-decision-observer.ts'
 import { buildNodeAssignedEvent, buildServiceEvent } from './service-events.ts'
 import { type L2StatusContent } from './service-status-kinds.ts'
@@ -102,7 +102,7 @@ export class L2AnnouncementReporter {
     for (const ip of unanswerableIps) {
       const claimsOfIp = claims.filter((claim) => claim.ip === ip)
       const missingInterfaces = claimsOfIp.flatMap(({ interfaces }) => (interfaces === 'all' ? [] : interfaces))
-      const reason = `This node cannot announce ${ip}, because it has no interface ${formatList(missingInterfaces)}.`
+      const reason = `This node cannot announce ${ip}, because it has no ${formatNamedList('interface', missingInterfaces)}.`
       this.#emitAnnounceFailed(key, uid, reason)
     }
   }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Runs the randomized histories of src/ipam/allocator.property.test.ts in a quantity that is too slow for a unit test. */
+/** Runs the randomized histories of src/ipam/allocator.property.slow.test.ts in a quantity that is too slow for a unit test. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { runRetentionHistories } from '../../framework/builders/ipam/retention-histories.ts'

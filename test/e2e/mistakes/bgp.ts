@@ -18,6 +18,7 @@ import {
 
 const MESH_BFD_RULE = { nodes: ALL_NODES, table: 'inet mesh', hook: 'input', rule: 'udp dport 7947' }
 const NO_ROUTER = mention('no router advertisement', 'interface eth0', 'router advertisements', 'peerAddress')
+/** The scenario of the missing password requires this, so its absence in another scenario means something. */
 const FAILED_CONNECTION = mention('cannot connect')
 const WRONG_AS = /AS 64501.*64500|myASN/
 const MISSING_PASSWORD = mention('password that only', 'router has')

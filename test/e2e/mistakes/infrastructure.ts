@@ -284,7 +284,7 @@ export const DESTRUCTIVE_ROUNDS: readonly ScenarioRound[] = [
         },
         async verify(admin) {
           // Only one node may announce the address.
-          await admin.waitForOutput('kubectl metallb explain svc web', /announced by node-\d(?! and)/i)
+          await admin.waitForOutput('kubectl metallb explain svc web', /announced by node-\d(?!\W*(?:and )?node)/i)
 
           // `logs` must print what the live nodes have, although it cannot reach the dead one.
           const logs = await admin.mustRun('kubectl metallb logs default/web')

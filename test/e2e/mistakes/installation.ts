@@ -112,7 +112,7 @@ export const CLASS_ROUND: ScenarioRound = {
 
 const NAMES_CRD = [/ipaddresspools/, /crdMissing/]
 /** `status` must not present a cluster that it could not read as empty. These are the summaries that it may show. */
-const UNREAD_CLUSTER = [/SERVICES (unknown|[1-9])/, /NODES (unknown|\d of 3)/, /POOLS (unknown|none in use|lan )/]
+const UNREAD_CLUSTER = [/SERVICES (unknown|[1-9])/i, /NODES (unknown|\d of 3)/i, /POOLS (unknown|none in use|lan )/i]
 
 export const MISSING_CRD_ROUND: ScenarioRound = {
   name: 'a deleted CRD',

@@ -124,7 +124,7 @@ export const APPLY_ROUND: ScenarioRound = {
     {
       name: 'the webhook denies a range that ends with a bare number',
       inject: (admin) => admin.apply(buildPool('short', '192.168.1.20-29')),
-      injectOutput: expectDenial('"29"', 'not an IP', 'both ends'),
+      injectOutput: expectDenial('29', 'not an IP', 'both ends'),
     },
     {
       name: 'the webhook denies a pool in the wrong namespace',
@@ -174,7 +174,7 @@ export const APPLY_ROUND: ScenarioRound = {
   ],
 }
 
-const UNKNOWN_POOL = mention('unknown pool "lam"', 'you mean lan')
+const UNKNOWN_POOL = mention('unknown pool lam', 'you mean lan')
 const OUTSIDE_POOLS = mention('pool contains 192.168.2.240', 'Request an address')
 /** The keys differ only in their case, which `mention` would ignore. */
 const DIFFERENT_KEYS = /default\/first-port.* 192\.168\.1\.245 .*"dns".*"DNS"/

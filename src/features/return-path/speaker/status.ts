@@ -71,7 +71,7 @@ export function findGatewayProblem(gateway: GatewaySnapshot): Finding | null {
   }
 
   if (links.length === 0) {
-    const message = `${subject} is in no network of this node, so replies follow the routing table. Correct spec.gateways, or name the gateway's interface in spec.interfaces of the L2Advertisement.`
+    const message = `${subject} is in no local network, so replies follow the routing table. Correct spec.gateways, or name the gateway's interface in spec.interfaces of the L2Advertisement.`
     return isAnnouncing ? createFinding('returnPathDisabled', message) : null
   }
 
@@ -82,7 +82,7 @@ export function findGatewayProblem(gateway: GatewaySnapshot): Finding | null {
   }
 
   if (state === 'skipped' && isOnLink) {
-    const message = `${subject} gets the replies, but nothing checks that it answers ${protocol}. Either --l2-probes is false, or this node cannot send a probe on ${formatList(links)}.`
+    const message = `${subject} gets the replies, but nothing checks that it answers ${protocol}. Either --l2-probes is false, or no probe can be sent on ${formatList(links)}.`
     return createFinding('gatewayNotChecked', message)
   }
 

@@ -199,7 +199,7 @@ async function testServiceRunbooks(t: TestContext): Promise<void> {
   await t.test('the data path runbook finds the node that does not forward connections', async () => {
     // These nodes have no kube-proxy, so every probe fails.
     await restartSpeakers({ sendsProbes: true })
-    await assertRunbookFindsCause('MetalLBDataPathFailed', mention('dataPathFailed', 'kube-proxy'))
+    await assertRunbookFindsCause('MetalLBDataPathFailed', mention('dataPathFailed', 'kube-proxy', 'its replacement'))
     await restartSpeakers({ sendsProbes: false })
   })
 }

@@ -207,6 +207,7 @@ test('a duplicate hostname or one outside all zones is reported only on the offe
 
   const shop = await server.client.get(`${GLOBAL}/shop`)
   assert.doesNotMatch(String(getNestedField(getReadyCondition(shop), 'reason')), /HostnameConflict|HostnameInNoZone/)
+  assert.doesNotMatch(String(getNestedField(getReadyCondition(shop), 'message')), mention('shop.lb.example.com'))
 })
 
 test('metallb fleet dns prints the delegation records for the parent zone', () => {
