@@ -6,11 +6,14 @@ import { KUBE_PROXY_TABLE } from '../test/framework/netns/fake-kube-proxy.ts'
 import { readServices } from '../test/framework/netns/manifest-directory.ts'
 import type { NetnsHost } from '../test/framework/netns/netns-host.ts'
 
-export function diagnoseController({ controller }: DemoFixture): string {
+/** A process that can describe its state. */
+type Daemon = Readonly<{ describe(): string }>
+
+export function diagnoseController({ controller }: Readonly<{ controller: Daemon }>): string {
   return `Check the controller: ${controller.describe()}`
 }
 
-export function diagnoseResponder({ speakers }: DemoFixture): string {
+export function diagnoseResponder({ speakers }: Readonly<{ speakers: readonly Daemon[] }>): string {
   return ['Check the ARP responder in the speakers:', ...speakers.map((speaker) => speaker.describe())].join('\n    ')
 }
 
@@ -33,7 +36,7 @@ export async function diagnoseRequestPath(fixture: DemoFixture, endpoint: string
   return `${name} replies to ARP and reaches every Pod. ${await diagnoseKubeProxy(node)}`
 }
 
-export async function diagnoseKubeProxy(node: NetnsHost): Promise<string> {
+export async function diagnoseKubeProxy(node: Pick<NetnsHost, 'name' | 'run'>): Promise<string> {
   const rules = await node.run(['nft', 'list', 'table', 'ip', KUBE_PROXY_TABLE]).catch(() => '')
   const count = rules.split('\n').filter((line) => line.includes('dnat ip')).length
   const tableState = rules === '' ? 'is not loaded' : `has ${count} DNAT rules to Pods`
