@@ -40,10 +40,14 @@ async function measure(file: string): Promise<readonly Measurement[]> {
     let measurements: readonly Measurement[] | undefined
     child.on('message', (message: readonly Measurement[]) => (measurements = message))
     child.on('exit', (code, signal) => {
+      if (measurements !== undefined && code === 0) {
+        resolve(measurements)
+        return
+      }
+
       const cause = signal ?? `status ${code}`
-      if (measurements !== undefined && code === 0) resolve(measurements)
-      else
-        reject(new Error(`${file} failed with ${cause} ${measurements ? 'after' : 'before'} it reported its figures`))
+      const when = measurements === undefined ? 'before' : 'after'
+      reject(new Error(`${file} failed with ${cause} ${when} it reported its figures`))
     })
   })
 }
