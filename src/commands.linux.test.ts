@@ -9,9 +9,9 @@ import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { after, describe, it, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { METALLB_MAIN } from '../test/framework/metallb-main.ts'
 import { queryLocalDaemon } from './server/admin-socket-client.ts'
 
-const MAIN = join(import.meta.dirname, 'main.ts')
 /** Timeout in milliseconds for a process that does not exit by itself. */
 const TIMEOUT_MS = 60_000
 
@@ -33,7 +33,7 @@ class DaemonProcess {
   readonly #closed: Promise<unknown[]>
 
   constructor(args: readonly string[], env: NodeJS.ProcessEnv = {}) {
-    const child = spawn(process.execPath, [MAIN, ...args], {
+    const child = spawn(process.execPath, [METALLB_MAIN, ...args], {
       stdio: ['ignore', 'pipe', 'inherit'],
       env: { ...process.env, ...env },
     })
@@ -134,7 +134,10 @@ const INVALID_FLAG_CASES = [
 ] as const
 for (const { args, expectedMessage } of INVALID_FLAG_CASES) {
   test(`a daemon exits with an error message for a missing or invalid flag: ${args.join(' ')}`, () => {
-    const { status, stderr } = spawnSync(process.execPath, [MAIN, ...args], { encoding: 'utf8', timeout: TIMEOUT_MS })
+    const { status, stderr } = spawnSync(process.execPath, [METALLB_MAIN, ...args], {
+      encoding: 'utf8',
+      timeout: TIMEOUT_MS,
+    })
     assert.match(stderr, expectedMessage)
     assert.ok(status === 1 || status === 2)
   })
@@ -151,7 +154,14 @@ async function findFreePort(): Promise<number> {
 
 /** Starts the controller on a directory of manifests and waits until it is ready. */
 async function startControllerOnManifests(directory: string, args: readonly string[]) {
-  const command = [MAIN, 'controller', '--manifests', join(directory, 'manifests'), '--run-dir', join(directory, 'run')]
+  const command = [
+    METALLB_MAIN,
+    'controller',
+    '--manifests',
+    join(directory, 'manifests'),
+    '--run-dir',
+    join(directory, 'run'),
+  ]
   const child = spawn(process.execPath, [...command, ...args], { stdio: ['ignore', 'pipe', 'inherit'] })
   const closed = once(child, 'close')
   const lines: string[] = []
