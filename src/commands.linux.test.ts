@@ -7,7 +7,7 @@ import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
-import { after, describe, it, test } from 'node:test'
+import { describe, it, type TestContext, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { METALLB_MAIN } from '../test/framework/metallb-main.ts'
 import { queryLocalDaemon } from './server/admin-socket-client.ts'
@@ -59,42 +59,46 @@ class DaemonProcess {
   }
 }
 
-describe('startup behaviour of a daemon whose kubeconfig or another required file is missing or unusable', () => {
+/** Creates a directory that is removed after the test. */
+function createTemporaryDirectory(context: TestContext): string {
   const directory = mkdtempSync(join(tmpdir(), 'metallb-start-'))
-  after(() => rmSync(directory, { recursive: true }))
-  const path = join(directory, 'kubeconfig')
-  const token = join(directory, 'token')
-  const runDirectory = `--run-dir=${join(directory, 'run')}`
-  const validKubeconfig = buildKubeconfig({ token: 'abc' })
+  context.after(() => rmSync(directory, { recursive: true }))
+  return directory
+}
 
-  const cases: readonly Readonly<{ name: string; prepare: () => void; expectedMessage: RegExp }>[] = [
-    {
-      name: 'the controller stays not ready until a missing kubeconfig is created',
-      prepare: () => rmSync(path, { force: true }),
-      expectedMessage: /^cannot read \S+: it does not exist; expected a kubeconfig; /,
-    },
-    {
-      name: 'the controller stays not ready until a token that is invalid in an HTTP header is fixed',
-      prepare: () => {
-        writeFileSync(token, 'two\nlines')
-        writeFileSync(path, buildKubeconfig({ tokenFile: 'token' }))
-      },
-      expectedMessage: /^cannot read \S*token: it contains several lines or invalid characters; expected a token; /,
-    },
-    {
-      name: 'the controller stays not ready until a malformed client certificate is fixed',
-      prepare: () =>
-        writeFileSync(path, buildKubeconfig({ 'client-certificate-data': 'aGVsbG8=', 'client-key-data': 'aGVsbG8=' })),
-      expectedMessage: /^cannot load the TLS credentials for the API server: /,
-    },
-  ]
-  for (const { name, prepare, expectedMessage } of cases) {
-    it(name, async () => {
-      prepare()
+type UnusableFileCase = Readonly<{ name: string; files: Readonly<Record<string, string>>; expectedMessage: RegExp }>
+
+const UNUSABLE_FILE_CASES: readonly UnusableFileCase[] = [
+  {
+    name: 'the controller stays not ready until a missing kubeconfig is created',
+    files: {},
+    expectedMessage: /^cannot read \S+: it does not exist; expected a kubeconfig; /,
+  },
+  {
+    name: 'the controller stays not ready until a token that is invalid in an HTTP header is fixed',
+    files: { token: 'two\nlines', kubeconfig: buildKubeconfig({ tokenFile: 'token' }) },
+    expectedMessage: /^cannot read \S*token: it contains several lines or invalid characters; expected a token; /,
+  },
+  {
+    name: 'the controller stays not ready until a malformed client certificate is fixed',
+    files: { kubeconfig: buildKubeconfig({ 'client-certificate-data': 'aGVsbG8=', 'client-key-data': 'aGVsbG8=' }) },
+    expectedMessage: /^cannot load the TLS credentials for the API server: /,
+  },
+]
+
+// These tests mostly wait for the daemon's next attempt, so they run at the same time.
+describe('a daemon whose kubeconfig or another required file is missing or unusable', { concurrency: true }, () => {
+  for (const { name, files, expectedMessage } of UNUSABLE_FILE_CASES) {
+    it(name, async (context) => {
+      const directory = createTemporaryDirectory(context)
+      for (const [file, content] of Object.entries(files)) writeFileSync(join(directory, file), content)
+      const kubeconfig = join(directory, 'kubeconfig')
       const port = await findFreePort()
-      const flags = ['--port=0', `--health-probe-port=${port}`, runDirectory, '--webhook-mode=disabled']
-      const daemon = new DaemonProcess(['controller', ...flags], { KUBECONFIG: path })
+      const flags = ['--port=0', `--health-probe-port=${port}`, `--run-dir=${directory}/run`, '--webhook-mode=disabled']
+
+      const daemon = new DaemonProcess(['controller', ...flags], { KUBECONFIG: kubeconfig })
       const { level, msg } = await daemon.waitForLog(expectedMessage)
+
       assert.equal(level, 'error')
       assert.equal((await fetch(`http://127.0.0.1:${port}/healthz`)).status, 200)
       const response = await fetch(`http://127.0.0.1:${port}/readyz`)
@@ -102,23 +106,23 @@ describe('startup behaviour of a daemon whose kubeconfig or another required fil
         [response.status, (await response.text()).includes(`[-]files ${msg.split('; startup is blocked')[0]}`)],
         [503, true],
       )
-      writeFileSync(path, validKubeconfig)
+
+      writeFileSync(kubeconfig, buildKubeconfig({ token: 'abc' }))
       await daemon.waitForLog(/^the files can be used now$/)
+
       assert.equal(daemon.lines.filter((line) => line.level === 'error').length, 1)
       assert.equal(await daemon.stop(), 0)
     })
   }
 
-  it('the speaker reports an empty memberlist key and exits cleanly when stopped while waiting', async () => {
+  it('the speaker reports an empty memberlist key and exits cleanly when stopped while waiting', async (context) => {
+    const directory = createTemporaryDirectory(context)
     writeFileSync(join(directory, 'secretkey'), '')
+    const flags = ['--node-name=n', `--manifests=${directory}`, `--run-dir=${directory}/run`]
     const memberlistFlags = ['--ml-bindaddr=127.0.0.1', `--ml-secret-key-path=${directory}`]
-    const daemon = new DaemonProcess([
-      'speaker',
-      '--node-name=n',
-      `--manifests=${directory}`,
-      runDirectory,
-      ...memberlistFlags,
-    ])
+
+    const daemon = new DaemonProcess(['speaker', ...flags, ...memberlistFlags])
+
     await daemon.waitForLog(/^the memberlist key \S+ is empty; startup is blocked until this is fixed$/)
     assert.equal(await daemon.stop(), 0)
   })
@@ -179,8 +183,7 @@ async function startControllerOnManifests(directory: string, args: readonly stri
 }
 
 test('the controller with --manifests opens only the ports that flags specify and warns about an unknown flag', async (context) => {
-  const directory = mkdtempSync(join(tmpdir(), 'metallb-start-'))
-  context.after(() => rmSync(directory, { recursive: true }))
+  const directory = createTemporaryDirectory(context)
   cpSync(join(import.meta.dirname, '../examples/basics'), join(directory, 'manifests'), { recursive: true })
   const daemon = { component: 'controller', runDirectory: join(directory, 'run') }
 
