@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Property test for namespace isolation, like controller/namespace-isolation.test.ts. Every string from the other namespace
- * contains MARK. It must not appear in any Event that a speaker writes about a tenant's Service, or in any reason of
- * the `metallb.io/Announced` condition.
+ * Property test for namespace isolation, like controller/namespace-isolation.slow.test.ts. Every string from the other
+ * namespace contains MARK. It must not appear in any Event that a speaker writes about a tenant's Service, or in any
+ * reason of the `metallb.io/Announced` condition.
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'

@@ -8,6 +8,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after } from 'node:test'
 import type { DemoStep } from '../../../demo/run-steps.ts'
+import { DETECTOR_GRACE_MS } from '../../../src/speaker/membership/config.ts'
 import { mention } from '../../framework/mention.ts'
 import { pollUntil } from '../../framework/netns/poll.ts'
 import { getRunId } from '../../framework/netns/run-directory.ts'
@@ -57,6 +58,12 @@ export class DemoProcess {
   listSandboxPids(): string[] {
     const pids = readdirSync('/proc').filter((name) => /^\d+$/.test(name))
     return pids.filter((pid) => readFileOrEmpty(`/proc/${pid}/environ`).includes(`${this.directory}\0`))
+  }
+
+  /** Asserts that the failover that the demo has printed did not wait for the failure detector's grace period. */
+  assertFastFailover(): void {
+    const failoverMs = Number(/announced it (\d+) ms after/.exec(this.output)?.[1])
+    assert.ok(failoverMs < DETECTOR_GRACE_MS, this.output)
   }
 
   assertCleanedUp(): void {

@@ -1,19 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Tests `make demo` as a user runs it: it passes, and leaves nothing behind however it ends. These tests have the same
- * prerequisites as the demo.
+ * prerequisites as the demo. The longest run is in demo-keep.test.ts.
  */
 import assert from 'node:assert/strict'
 import { existsSync } from 'node:fs'
-import { join } from 'node:path'
 import { test } from 'node:test'
-import { DEMO_STEPS, ROOTLESS_DEMO_STEPS } from '../../../demo/scenario.ts'
-import { DETECTOR_GRACE_MS } from '../../../src/speaker/membership/config.ts'
-import { run } from '../../framework/netns/run-command.ts'
-import { getRunId } from '../../framework/netns/run-directory.ts'
+import { ROOTLESS_DEMO_STEPS } from '../../../demo/scenario.ts'
 import { type DemoLaunchOptions, DemoProcess, parseStepResults, waitForCondition } from './demo-process.ts'
 
-const ROOT = join(import.meta.dirname, '../../..')
 /**
  * Runs as root without the capability to create namespaces. That matches an ordinary user but can still read the
  * checkout.
@@ -33,28 +28,6 @@ type Launch = [args: readonly string[], options?: DemoLaunchOptions]
 const startDemo = (...launch: Launch) => new DemoProcess('demo/demo.ts', ...launch)
 const IS_ROOT = process.getuid?.() === 0
 
-function assertFastFailover(output: string): void {
-  assert.ok(Number(/announced it (\d+) ms after/.exec(output)?.[1]) < DETECTOR_GRACE_MS, output)
-}
-
-test('the demo passes, stays up for inspection with --keep, and exits with 0 on Ctrl-C', async () => {
-  const demo = startDemo(['--keep'])
-  await demo.waitForOutput('The demo keeps running until Ctrl-C')
-  const steps = IS_ROOT ? DEMO_STEPS : ROOTLESS_DEMO_STEPS
-  assert.deepEqual(
-    parseStepResults(steps, demo.output),
-    steps.map(({ name }) => [name, 'ok']),
-    demo.output,
-  )
-  assertFastFailover(demo.output)
-  const enter = [join(ROOT, 'test/framework/netns/enter'), getRunId(demo.child.pid), 'client']
-  const seen = await run([...enter, 'ip', '-brief', 'address', 'show', 'eth0'])
-  assert.match(seen, /192\.168\.1\.100\/24/)
-  demo.child.kill('SIGINT')
-  assert.equal(await demo.waitForExit(), 0, demo.output)
-  demo.assertCleanedUp()
-})
-
 test('the demo passes without root privileges, in a user namespace with BIRD as the router', async () => {
   const demo = startDemo([], { wrapper: IS_ROOT ? DROP_CAPABILITIES : [] })
   assert.equal(await demo.waitForExit(), 0, demo.output)
@@ -63,7 +36,7 @@ test('the demo passes without root privileges, in a user namespace with BIRD as 
     ROOTLESS_DEMO_STEPS.map(({ name }) => [name, 'ok']),
   )
   assert.match(demo.output, /skipping load balancing and connection forwarding/)
-  assertFastFailover(demo.output)
+  demo.assertFastFailover()
   assert.match(demo.output, /interval=100ms gives this speed/)
   assert.match(demo.output, /router-1: BIRD /)
   assert.match(demo.output, /router-1: BGP is Established and BFD is Up with node-1, /)
@@ -74,14 +47,17 @@ test('the demo passes without root privileges, in a user namespace with BIRD as 
 test('SIGKILL of the demo also kills its processes, and the next run removes its files', async () => {
   const killed = startDemo([])
   await killed.waitForOutput('are ready')
+  assert.ok(existsSync(killed.directory), 'the running demo has files')
+
   killed.child.kill('SIGKILL')
   assert.equal(await killed.waitForExit(), null)
   await waitForCondition('its processes are gone', () => killed.listSandboxPids().length === 0)
-  assert.ok(existsSync(killed.directory), 'the killed demo could not remove its files')
+
   const next = startDemo([])
   await next.waitForOutput('a switch')
   next.child.kill('SIGTERM')
   assert.equal(await next.waitForExit(), 143)
+
   killed.assertCleanedUp()
   next.assertCleanedUp()
 })
