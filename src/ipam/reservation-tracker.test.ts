@@ -307,6 +307,35 @@ test("a rejected address move does not let the target Service take the source Se
   assert.deepEqual([...cluster.table.listHolders('192.0.2.5')], ['shop/old'])
 })
 
+const PARTLY_HELD_CASES = [
+  {
+    name: 'the source has only the IPv6 address',
+    source: buildSource({ ...IPV6_ONLY, ...withIngressIps('2001:db8::1') }),
+  },
+  {
+    name: 'the source has both addresses',
+    source: buildSource({
+      ...PREFER_DUAL_STACK,
+      ...withSharing('k', 'TCP/53'),
+      ...withIngressIps('192.0.2.1', '2001:db8::1'),
+    }),
+  },
+]
+
+for (const { name, source } of PARTLY_HELD_CASES) {
+  test(`a dual-stack address move to an IPv4 Service that has the IPv4 address already is rejected if ${name}`, () => {
+    const target = buildTarget({ ...withSharing('k', 'UDP/53'), ...withIngressIps('192.0.2.1') })
+    const cluster = new AllocatorFixture(POOLS, [source, target])
+    const before = getAddresses(cluster, source.key)
+
+    cluster.reserve({ ...move, addresses: ['192.0.2.1', '2001:db8::1'] })
+
+    assert.equal(getAddresses(cluster, source.key), before)
+    assert.equal(getAddresses(cluster, target.key), '192.0.2.1')
+    assert.equal(cluster.getReservationStatus('door')?.reason, 'AllocationFailed')
+  })
+}
+
 test('AddressReservation: a dual-stack Service keeps its address of the family that a new reservation does not cover', () => {
   const cluster = new AllocatorFixture(POOLS, [
     buildService('shop/web', { ...PREFER_DUAL_STACK, ...withIngressIps('192.0.2.1', '2001:db8::5') }),
