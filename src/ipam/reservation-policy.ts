@@ -311,6 +311,20 @@ export function isReservationBoundToOwner(table: AllocationTable, { service, add
 }
 
 /**
+ * Returns whether the Service in the reservation's spec.service is allocated each reserved address that the source of
+ * a move has. It is not enough that it has one reserved address, because it may have had that one before the move.
+ */
+export function hasOwnerTakenOver(
+  table: AllocationTable,
+  { service, addresses }: Reservation,
+  sourceAddresses: readonly string[],
+): boolean {
+  const ownerAddresses = table.getAllocation(service)?.ips ?? []
+  const addressesToMove = sourceAddresses.filter((address) => addresses.includes(address))
+  return addressesToMove.every((address) => ownerAddresses.includes(address))
+}
+
+/**
  * Returns the remediation for an allocation error that `kubectl metallb move` would resolve. It names the source
  * Service only within the same namespace.
  */
@@ -367,7 +381,7 @@ export function checkReservedOrRetained(
   const hasBeenMovedAway =
     reservation &&
     findPendingMoveSourceService(reservation) === service.key &&
-    isReservationBoundToOwner(table, reservation)
+    hasOwnerTakenOver(table, reservation, getStatusAddresses(service))
   if (hasAddressFromThisController(table, service, address) && !hasBeenMovedAway) {
     // The Service must stay compatible with the deleted Services that shared the address with it, so that they can get
     // the address back. The sharing parameters in the Service's own retention record identify those Services.

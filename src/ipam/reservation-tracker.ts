@@ -27,6 +27,7 @@ import {
   findPendingMoveSourceService,
   findReservation,
   getDisplacedService,
+  hasOwnerTakenOver,
   isReservationBoundToOwner,
 } from './reservation-policy.ts'
 import { getStatusAddresses, ServiceAddressIndex } from './service-address-index.ts'
@@ -248,8 +249,12 @@ export class ReservationTracker {
    * Returns why the Service in spec.service does not have the reserved addresses. Returns null if it has them, or if
    * spec.service is empty. `holder` is the key of the Service that has the addresses, or '' if none does.
    */
-  #checkOwnerHasAddresses({ service: key, addresses, takeFrom }: Reservation, holder: string): Rejection | null {
-    if (key === '' || key === holder) return null
+  #checkOwnerHasAddresses(reservation: Reservation, holder: string): Rejection | null {
+    const { service: key, addresses, takeFrom } = reservation
+    if (key === '') return null
+
+    const sourceAddresses = this.#table.getAllocation(findPendingMoveSourceService(reservation))?.ips ?? []
+    if (key === holder && hasOwnerTakenOver(this.#table, reservation, sourceAddresses)) return null
 
     const service = this.#hooks.getService(key)
     const prefix = `Service ${key} cannot get the reserved address`
