@@ -35,3 +35,16 @@ test('createSharingConflictError does not name the Service of another namespace 
 
   assert.match(message, /^192\.0\.2\.1 belongs to a Service of another namespace\. Services can .* another address\.$/)
 })
+
+test("createSharingConflictError names Cilium's annotation if a sharing key does not apply across namespaces", () => {
+  const sharing = { sharingKey: 'k', backendKey: '', key: '', ports: ['TCP/80'], otherNamespaces: [] }
+  const ip = parseIp('192.0.2.1') ?? assert.fail()
+  const conflict = { type: 'key', ip, users: ['shop/old'], existing: { ...sharing, namespace: 'shop' } } as const
+
+  const { message } = createSharingConflictError('default/web', { ...sharing, namespace: 'default' }, conflict)
+
+  assert.equal(
+    message,
+    "192.0.2.1 belongs to a Service of another namespace. Cilium's sharing key applies across namespaces only if each Service lists the other's namespace in annotation lbipam.cilium.io/sharing-cross-namespace. Set that annotation, or request another address.",
+  )
+})
