@@ -102,27 +102,41 @@ export async function syncWithPruning(cluster: E2eCluster): Promise<void> {
 
 /** Waits until a sync of the Application's current source has succeeded, and it is Healthy with this sync status. */
 export async function waitForSync(cluster: E2eCluster, expected: 'Synced' | 'OutOfSync' = 'Synced'): Promise<void> {
+  await waitForApplication(cluster, 'to have synced its current source', ({ spec, status }) => {
+    const syncedSource = getNestedField(status, 'operationState', 'syncResult', 'source')
+    const hasSucceeded = getNestedField(status, 'operationState', 'phase') === 'Succeeded'
+    return hasSucceeded && isDeepStrictEqual(syncedSource, getNestedField(spec, 'source'))
+  })
+
+  // This needs a wait of its own. When a sync ends, the health is still that of the old Pods until the next refresh.
+  await waitForApplication(cluster, `to be ${expected} and Healthy`, ({ status }) => {
+    const isHealthy = getNestedField(status, 'health', 'status') === 'Healthy'
+    return isHealthy && getNestedField(status, 'sync', 'status') === expected
+  })
+}
+
+/** Refreshes the Application until it has no operation and `isDone` accepts it. */
+async function waitForApplication(
+  cluster: E2eCluster,
+  expectation: string,
+  isDone: (application: Readonly<{ spec: unknown; status: unknown }>) => boolean,
+): Promise<void> {
   // Argo CD ignores some changes of a status until its next refresh, which is minutes away.
   const refresh = () => patchApplication(cluster, { metadata: { annotations: { [REFRESH_ANNOTATION]: 'normal' } } })
-  let status: unknown
+  let lastStatus: unknown
+
   await refresh()
   await pollUntil(
     async () => {
-      const { metadata, spec, operation, status: current } = await cluster.server.client.get(APPLICATION_PATH)
-      status = current
+      const { metadata, spec, operation, status } = await cluster.server.client.get(APPLICATION_PATH)
+      lastStatus = status
       if (operation || metadata.annotations?.[REFRESH_ANNOTATION]) return undefined
-      const isDone =
-        isDeepStrictEqual(
-          getNestedField(status, 'operationState', 'syncResult', 'source'),
-          getNestedField(spec, 'source'),
-        ) &&
-        getNestedField(status, 'operationState', 'phase') === 'Succeeded' &&
-        getNestedField(status, 'sync', 'status') === expected &&
-        getNestedField(status, 'health', 'status') === 'Healthy'
-      if (!isDone) await refresh()
-      return isDone || undefined
+      if (isDone({ spec, status })) return true
+
+      await refresh()
+      return undefined
     },
-    () => `expected the Application to be ${expected} and Healthy, but its status is:\n${stringify(status)}`,
+    () => `expected the Application ${expectation}, but its status is:\n${stringify(lastStatus)}`,
     SYNC_POLLING,
   )
 }
