@@ -44,6 +44,13 @@ export async function waitUntilReachable(namespace: string, ips: readonly string
   await pollUntil(isReachable, () => `of 10 connections from ${namespace}: ${JSON.stringify(result)}`, E2E_TIMEOUT_MS)
 }
 
+/** Returns whether a TCP connection to a port without a Service is refused. A routing loop ends in another error. */
+export async function isUnusedPortRefused(namespace: string, ip: string): Promise<boolean> {
+  const script = `net.connect(81, '${ip}').setTimeout(${FAILURE_TIMEOUT_MS}, process.exit).on('error', ({ code }) => console.log(code))`
+  const errorCode = await run([...enterNamespace(namespace), process.execPath, '--eval', script])
+  return errorCode.trim() === 'ECONNREFUSED'
+}
+
 let processes = 0
 
 function startProcess({ cluster }: DmzFixture, namespace: string, command: readonly string[]): LoggedProcess {
