@@ -336,6 +336,36 @@ for (const { name, source } of PARTLY_HELD_CASES) {
   })
 }
 
+const SHARED_DUAL_STACK_CASES = [
+  { name: 'succeeds', thirdPort: 'TCP/80', state: 'InUse', holder: 'edge/new' },
+  {
+    name: 'is rejected if its port is in use on the other',
+    thirdPort: 'UDP/53',
+    state: 'Rejected',
+    holder: 'shop/old',
+  },
+]
+
+for (const { name, thirdPort, state, holder } of SHARED_DUAL_STACK_CASES) {
+  test(`a dual-stack address move to a Service that shares one of the addresses already ${name}`, () => {
+    const addresses = ['192.0.2.1', '2001:db8::1']
+    const cluster = new AllocatorFixture(POOLS, [
+      buildSource({ ...PREFER_DUAL_STACK, ...withSharing('k', 'TCP/53'), ...withIngressIps(...addresses) }),
+      buildTarget({
+        ...PREFER_DUAL_STACK,
+        ...withSharing('k', 'UDP/53'),
+        ...withIngressIps('192.0.2.1', '2001:db8::5'),
+      }),
+      buildService('shop/third', { ...IPV6_ONLY, ...withSharing('k', thirdPort), ...withIngressIps('2001:db8::1') }),
+    ])
+
+    cluster.reserve({ ...move, addresses })
+
+    assert.equal(cluster.getReservationStatus('door')?.state, state)
+    assert.equal(getAddresses(cluster, holder), addresses.join())
+  })
+}
+
 test('AddressReservation: a dual-stack Service keeps its address of the family that a new reservation does not cover', () => {
   const cluster = new AllocatorFixture(POOLS, [
     buildService('shop/web', { ...PREFER_DUAL_STACK, ...withIngressIps('192.0.2.1', '2001:db8::5') }),
