@@ -343,15 +343,17 @@ export function getDisplacedService({ service, reservation }: AllocationRequest)
 }
 
 /**
- * Returns the key of the Service from which an AddressReservation moves addresses, if that Service still has a reserved
- * address among `ips` and must give it up. Returns '' otherwise.
+ * Returns the key of the Service from which an AddressReservation moves addresses, if that Service still has reserved
+ * addresses and all of them are among `ips`. Returns '' otherwise.
  */
 export function findServiceToEvict(table: AllocationTable, request: AllocationRequest, ips: readonly Ip[]): string {
   const from = getDisplacedService(request)
   const previous = table.getAllocation(from)?.ips
   if (!previous) return ''
 
-  const isMove = ips.map(formatIp).some((ip) => previous.includes(ip) && request.reservation?.addresses.includes(ip))
+  const newAddresses = ips.map(formatIp)
+  const addressesToMove = previous.filter((address) => request.reservation?.addresses.includes(address))
+  const isMove = addressesToMove.length > 0 && addressesToMove.every((address) => newAddresses.includes(address))
   return isMove ? from : ''
 }
 
