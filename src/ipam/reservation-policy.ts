@@ -351,9 +351,9 @@ export function findServiceToEvict(table: AllocationTable, request: AllocationRe
   const previous = table.getAllocation(from)?.ips
   if (!previous) return ''
 
-  const newAddresses = ips.map(formatIp)
+  const newAddresses = new Set(ips.map(formatIp))
   const addressesToMove = previous.filter((address) => request.reservation?.addresses.includes(address))
-  const isMove = addressesToMove.length > 0 && addressesToMove.every((address) => newAddresses.includes(address))
+  const isMove = addressesToMove.length > 0 && addressesToMove.every((address) => newAddresses.has(address))
   return isMove ? from : ''
 }
 
