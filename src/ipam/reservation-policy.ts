@@ -312,7 +312,8 @@ export function isReservationBoundToOwner(table: AllocationTable, { service, add
 
 /**
  * Returns whether the Service in the reservation's spec.service is allocated each reserved address that the source of
- * a move has. It is not enough that it has one reserved address, because it may have had that one before the move.
+ * a move has, which is also true if the source has none. It is not enough that the owner has one reserved address,
+ * because it may have had that one before the move.
  */
 export function hasOwnerTakenOver(
   table: AllocationTable,
