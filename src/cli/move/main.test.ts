@@ -241,6 +241,18 @@ test('move restores the reservation if the controller rejects the request, whate
   assert.deepEqual([getNestedField(metadata, 'annotations'), spec, status], [{}, DOOR.spec, DOOR.status])
 })
 
+test('move withdraws a rejected request if the target shared one of two addresses with the source before', async () => {
+  const fixture = new MoveFixture()
+  fixture.putService('old', [ADDRESS, '2001:db8::1'])
+  fixture.putService('new', [ADDRESS])
+  fixture.clock.after(1000, () => fixture.answerWith({ state: 'Rejected', reason: 'AllocationFailed' }))
+
+  assert.equal(await fixture.move({ force: true }), 1)
+
+  assert.match(fixture.stderr, /The request is withdrawn/)
+  assert.equal(fixture.reservation, undefined)
+})
+
 const NON_ANSWER_CASES = [
   {
     name: 'the rejection of an earlier request',
