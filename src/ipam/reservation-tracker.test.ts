@@ -366,6 +366,28 @@ for (const { name, thirdPort, state, holder } of SHARED_DUAL_STACK_CASES) {
   })
 }
 
+for (const { policy, families } of [
+  { policy: 'PreferDualStack', families: PREFER_DUAL_STACK },
+  { policy: 'RequireDualStack', families: REQUIRE_DUAL_STACK },
+]) {
+  test(`an address move leaves a ${policy} source its other address, even if a pending Service waits for it`, () => {
+    const cluster = new AllocatorFixture(
+      [buildPool('p', '192.0.2.1-192.0.2.9 2001:db8::1/128')],
+      [
+        buildSource({ ...families, ...withIngressIps('192.0.2.1', '2001:db8::1') }),
+        buildTarget(),
+        buildService('shop/pending', IPV6_ONLY),
+      ],
+    )
+
+    cluster.reserve({ ...move, addresses: ['192.0.2.1'] })
+
+    assert.equal(getAddresses(cluster, 'edge/new'), '192.0.2.1')
+    assert.deepEqual([...cluster.table.listHolders('2001:db8::1')], ['shop/old'])
+    assert.equal(cluster.table.getAllocation('shop/old')?.ips.length, 2)
+  })
+}
+
 test('AddressReservation: a dual-stack Service keeps its address of the family that a new reservation does not cover', () => {
   const cluster = new AllocatorFixture(POOLS, [
     buildService('shop/web', { ...PREFER_DUAL_STACK, ...withIngressIps('192.0.2.1', '2001:db8::5') }),
