@@ -6,7 +6,7 @@ import type { DryRunMode } from '../commands/define-command.ts'
 import { EXIT_CODE } from '../exit-codes-and-output.ts'
 import { type MoveClient, retryOnConflict } from './move-client.ts'
 import type { Move } from './move-request.ts'
-import { findMoveStage, listHeldAddresses, type MoveStage } from './plan-move.ts'
+import { findMoveStage, hasTargetTakenOver, type MoveStage } from './plan-move.ts'
 
 /**
  * `cancelled` means that the reservation was restored to its state before the request. `overtaken` means that the
@@ -18,14 +18,15 @@ export type CancelOutcome = 'cancelled' | 'overtaken' | Exclude<MoveStage['stage
 /** Cancels the move unless the controller has begun to write the Services. Throws KubeError. */
 export async function cancelMove(client: MoveClient, dryRun: DryRunMode = 'none'): Promise<CancelOutcome> {
   return await retryOnConflict(async () => {
-    const current = findMoveStage(await client.readState())
+    const state = await client.readState()
+    const current = findMoveStage(state)
     if (current.stage !== 'requested') return current.stage
     if (dryRun !== 'client') await client.undoRequest(current.reservation, { isDryRun: dryRun === 'server' })
 
     // The undo succeeds only if the reservation is unchanged. But the controller writes the Services before it updates
     // the reservation's status, so it may have given the address to the target in the meantime.
     const target = await client.readService(client.move.to)
-    return listHeldAddresses(target, current.reservation.addresses).length > 0 ? 'overtaken' : 'cancelled'
+    return hasTargetTakenOver({ ...state, target }, current.reservation.addresses) ? 'overtaken' : 'cancelled'
   })
 }
 

@@ -47,6 +47,18 @@ export function listHeldAddresses(service: Json<V1Service> | null, reserved: rea
 }
 
 /**
+ * Returns whether the target has reserved addresses, including each that the source has. One address is not enough,
+ * because the two Services may have shared it before the move.
+ */
+export function hasTargetTakenOver(
+  { source, target }: Pick<MoveState, 'source' | 'target'>,
+  reserved: readonly string[],
+): boolean {
+  const heldByTarget = new Set(listHeldAddresses(target, reserved))
+  return heldByTarget.size > 0 && listHeldAddresses(source, reserved).every((address) => heldByTarget.has(address))
+}
+
+/**
  * Determines how far the move has come. The Services decide, because the controller writes the reservation's status
  * last.
  */
@@ -61,7 +73,7 @@ export function findMoveStage({ from, to, source, target, reservations }: MoveSt
   if (!hasPendingMove(reservation)) return { stage: 'none' }
 
   const hasSourceLostAddress = source !== null && !hasAddress(source) && readUndoRecord(reservation).sourceHadAddress
-  const hasStarted = hasAddress(target) || hasSourceLostAddress
+  const hasStarted = hasTargetTakenOver({ source, target }, reservation.addresses) || hasSourceLostAddress
   return { stage: hasStarted ? 'started' : 'requested', reservation }
 }
 
