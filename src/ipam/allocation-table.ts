@@ -277,6 +277,16 @@ export class AllocationTable {
     return [entry.allocation.pool]
   }
 
+  /** Releases those of `ips` that `service` has, and leaves it the others. Returns the pools in which capacity was freed. */
+  releaseAddresses(service: string, ips: readonly Ip[]): readonly string[] {
+    const entry = this.#entries.get(service)
+    if (!entry) return []
+
+    const remaining = entry.ips.filter((ip) => !ips.some((released) => isSameIp(ip, released)))
+    if (remaining.length === 0) return this.release(service)
+    return this.claim(service, { pool: entry.allocation.pool, ips: remaining, sharing: entry.sharing })
+  }
+
   /**
    * Sets the addresses (in canonical form) that are in the status of `service` without an allocation, because another
    * controller wrote them. They are counted as assigned and are not offered to any Service. Returns the pools in which

@@ -136,7 +136,7 @@ function claimAddresses(
   request: AllocationRequest,
   candidate: CandidateAllocation,
 ): readonly string[] {
-  const freedByEviction = table.release(findServiceToEvict(table, request, candidate.ips))
+  const freedByEviction = table.releaseAddresses(findServiceToEvict(table, request, candidate.ips), candidate.ips)
   const freedByClaim = table.claim(request.service.key, candidate)
   return [...freedByEviction, ...freedByClaim]
 }
