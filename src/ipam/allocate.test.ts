@@ -817,7 +817,7 @@ const FAILURE_CASES: Readonly<{
     fields: requestIps('198.51.100.0/32'),
     code: 'invalidRequest',
     message:
-      '"198.51.100.0/32" in annotation loadBalancerIPs is not an IP address. Write a single address, without a prefix length.',
+      '"198.51.100.0/32" in annotation loadBalancerIPs is not an IP address. Write the address without a prefix length.',
     waitsFor: [],
   },
   // Sharing
