@@ -7,6 +7,7 @@ const REGEXP_SYNTAX = /[$()*+.?[\\\]^{|}]/g
  * Returns a pattern for a text that has all `facts`, in this order. A fact is a name, a code or at most three words.
  * The pattern ignores case, the punctuation and line breaks between the words of a fact, and all text between two facts.
  * A fact does not match a part of a longer word or number, so `192.0.2.1` does not match `192.0.2.10`.
+ * Punctuation ends a word, so `node-1` does match `node-1-b`.
  */
 export function mention(...facts: readonly [string, ...string[]]): RegExp {
   return new RegExp(facts.map(buildFactPattern).join('.*'), 'is')
