@@ -187,6 +187,10 @@ export class ApiServer {
 
     const store = this.#etcd
     const server = this.#server
+    // A test whose set-up fails may never call `stop`, and must end nevertheless.
+    store.unref()
+    server.unref()
+
     const deadlineMs = performance.now() + READY_TIMEOUT_MS
     while (!(await this.#isReady())) {
       const hasExited = server.hasExited || store.hasExited

@@ -7,7 +7,7 @@ import type { ApiClient, Manifest } from './api-client.ts'
 import { getNestedField } from './nested-field.ts'
 import { listWithRetry, waitForObject } from './wait-for-objects.ts'
 
-/** Directory that contains this project's ten CRDs. */
+/** Directory that contains this project's CRDs. */
 export const CRD_DIRECTORY = join(import.meta.dirname, '../../../deploy/helm/metallb/files/crds')
 const INSTALL_MANIFEST = join(import.meta.dirname, '../../../deploy/manifests/metallb-native.yaml')
 const CRD_API_PATH = '/apis/apiextensions.k8s.io/v1/customresourcedefinitions'
@@ -71,7 +71,7 @@ export async function applyManifests(client: ApiClient, manifests: string | read
   })
 }
 
-/** Installs this project's ten CRDs and waits until they are served. */
+/** Installs this project's CRDs and waits until they are served. */
 export async function applyCrds(client: ApiClient): Promise<void> {
   await applyManifests(client, CRD_DIRECTORY)
 }

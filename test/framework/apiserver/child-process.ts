@@ -40,10 +40,16 @@ export class ManagedChildProcess {
     this.#process.kill(signal)
   }
 
+  /** Lets this process exit while the child is running. The child then gets SIGKILL. */
+  unref(): void {
+    this.#process.unref()
+  }
+
   /** Sends the signal and waits, without a timeout, for the process to exit. */
   async terminate(signal: NodeJS.Signals = 'SIGKILL'): Promise<void> {
     if (this.hasExited) return
 
+    this.#process.ref()
     const exited = once(this.#process, 'exit')
     this.#process.kill(signal)
     await exited

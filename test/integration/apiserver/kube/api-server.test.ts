@@ -4,7 +4,7 @@
  * compacted.
  */
 import assert from 'node:assert/strict'
-import { execFile } from 'node:child_process'
+import { execFile, spawnSync } from 'node:child_process'
 import { after, before, test } from 'node:test'
 import { promisify } from 'node:util'
 import { type ApiServer, startApiServer } from '../../../framework/apiserver/api-server.ts'
@@ -22,6 +22,7 @@ import { waitForObject } from '../../../framework/apiserver/wait-for-objects.ts'
 
 const CONTROLLER = 'system:serviceaccount:metallb-system:controller'
 const CRDS = '/apis/apiextensions.k8s.io/v1/customresourcedefinitions'
+const HANG_TIMEOUT_MS = 120_000
 let server: ApiServer
 
 before(async () => {
@@ -106,4 +107,15 @@ test('a watch from a compacted resourceVersion ends with 410 Gone', async () => 
   const { value } = await events.next()
   assert.equal(value?.type, 'ERROR')
   assert.equal(getNestedField(value?.object, 'code'), 410)
+})
+
+test('startApiServer does not keep its process alive, so that a test file with a failed set-up ends', () => {
+  const script = `
+    import { startApiServer } from '${import.meta.resolve('../../../framework/apiserver/api-server.ts')}'
+    await startApiServer()`
+
+  const result = spawnSync(process.execPath, ['--input-type=module', '--eval', script], { timeout: HANG_TIMEOUT_MS })
+
+  assert.ifError(result.error)
+  assert.equal(result.status, 0, String(result.stderr))
 })
