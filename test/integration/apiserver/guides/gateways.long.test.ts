@@ -9,11 +9,12 @@ import { spawnSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
+import { CONTROLLER_REPORT_CONFIG_MAP } from '../../../../src/cluster-state/controller-report.ts'
 import { getNestedString } from '../../../../src/lib/unstructured.ts'
 import type { Manifest } from '../../../framework/apiserver/api-client.ts'
 import type { ApiServer } from '../../../framework/apiserver/api-server.ts'
 import { applyManifests, readManifests } from '../../../framework/apiserver/apply-manifests.ts'
-import { createServiceAccountUser } from '../../../framework/apiserver/credentials.ts'
+import { createServiceAccountUser, NAMESPACE } from '../../../framework/apiserver/credentials.ts'
 import { LAUNCHER, type MetallbProcess } from '../../../framework/apiserver/metallb-process.ts'
 import {
   buildEndpointSlice,
@@ -65,6 +66,10 @@ before(async () => {
   ])
   tap = new EthernetTap('far')
   await Promise.all([tap.ready, restartComponents(1)])
+
+  // `explain` needs the report to know which classes the controller handles.
+  const report = { path: `/api/v1/namespaces/${NAMESPACE}/configmaps`, name: CONTROLLER_REPORT_CONFIG_MAP }
+  await waitForObject(server.client, report, (one) => one !== undefined, 'the controller has published its report')
 })
 after(async () => {
   await Promise.all(components.map((program) => program.kill()))
