@@ -25,6 +25,8 @@ type Scene = Readonly<{ fixture: RedispatchCluster; workload: Workload }>
 const MEMBERLIST_PORT = 7946
 /** A silent node would be listed after a third of this time. */
 const VERDICT_WAIT_MS = 3000
+/** Longer than the interval of TRIAL_RATE in redispatch.c. */
+const TRIAL_WAIT_MS = 1100
 
 /** Runs the faults as subtests of `parent`. No node may have failed before, because its peers would keep their qdiscs. */
 export async function runFaultScenario(parent: TestContext, fixture: RedispatchCluster): Promise<void> {
@@ -97,9 +99,12 @@ async function cutPower(parent: TestContext, { fixture, workload }: Scene): Prom
     assertFewFlowsLost(t, fixture, workload.services),
   )
 
-  await parent.test('saves most new flows that need the return path', (t) =>
-    assertFewFlowsLost(t, fixture, dmz.services),
-  )
+  await parent.test('saves most new flows that need the return path', async (t) => {
+    // These flows arrive on another interface, and the previous step may have used this second's trial copy.
+    await sleep(TRIAL_WAIT_MS)
+
+    await assertFewFlowsLost(t, fixture, dmz.services)
+  })
 
   await parent.test('lists no Pod of a Service with session affinity', async () => {
     await fixture.waitUntilAvoided(workload.services)
