@@ -277,7 +277,10 @@ export class AllocationTable {
     return [entry.allocation.pool]
   }
 
-  /** Releases those of `ips` that `service` has, and leaves it the others. Returns the pools in which capacity was freed. */
+  /**
+   * Removes `ips` from the allocation of `service`, which keeps its other addresses. Returns the pools in which
+   * capacity was freed.
+   */
   releaseAddresses(service: string, ips: readonly Ip[]): readonly string[] {
     const entry = this.#entries.get(service)
     if (!entry) return []

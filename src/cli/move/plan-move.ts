@@ -47,8 +47,8 @@ export function listHeldAddresses(service: Json<V1Service> | null, reserved: rea
 }
 
 /**
- * Returns whether the target has reserved addresses, including each that the source has. One address is not enough,
- * because the two Services may have shared it before the move.
+ * Returns whether the target has a reserved address, and the source has no reserved address that the target lacks. The
+ * second condition is needed because the two Services may have shared one address before the move.
  */
 export function hasTargetTakenOver(
   { source, target }: Pick<MoveState, 'source' | 'target'>,
