@@ -29,12 +29,13 @@ export type ForgedTcpSegment = Readonly<{
 
 const isIpv6 = (address: string) => address.includes(':')
 const findServiceAddress = (source: string) => SERVICE_IPS[isIpv6(source) ? 1 : 0]
-const encodeWords = (...words: readonly number[]) => Buffer.from(words.flatMap((word) => [word >> 8, word & 255]))
+export const encodeWords = (...words: readonly number[]) =>
+  Buffer.from(words.flatMap((word) => [word >> 8, word & 255]))
 const encodeAddresses = (...addresses: readonly string[]) =>
   Buffer.concat(addresses.map((address) => encodeIpToBytes(mustParseIp(address))))
 
 /** Computes the Internet checksum (RFC 1071) over an even number of bytes. */
-function computeChecksum(...parts: readonly Buffer[]): number {
+export function computeChecksum(...parts: readonly Buffer[]): number {
   const bytes = Buffer.concat(parts)
   let sum = 0
   for (let at = 0; at < bytes.length; at += 2) sum += bytes.readUInt16BE(at)

@@ -1,0 +1,277 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Configures the two clusters of topology.ts, sends packets into them, and reports what they deliver. */
+import assert from 'node:assert/strict'
+import { spawn } from 'node:child_process'
+import { createInterface } from 'node:readline'
+import { toRedispatchEntry, toRetryEntry } from '../../../../src/features/retry/speaker/nftables-entries.ts'
+import { systemClock } from '../../../../src/lib/clock.ts'
+import { parseCidr } from '../../../../src/net/prefix.ts'
+import { NftablesAgentClient } from '../../../../src/nftables-agent/agent-client.ts'
+import type { ForwardingEntry, ForwardingInterface } from '../../../../src/nftables-agent/agent-protocol.ts'
+import { buildNativeTestTool } from '../../../framework/netns/network-namespace.ts'
+import { run } from '../../../framework/netns/run-command.ts'
+import {
+  AGENT_BINARY,
+  buildNetnsCommand,
+  listNftObjects,
+  mustParseIp,
+  NftablesAgentFixture,
+  stopForwardingFixture,
+} from '../conn-forwarding-fixture.ts'
+import { TCP_FLAGS } from '../conn-forwarding-forged-packets.ts'
+import {
+  encodePacket,
+  type Flow,
+  listFlows,
+  type Packet,
+  type PacketNumbers,
+  PROTOCOLS,
+  type TestCase,
+} from './packets.ts'
+import { encodeChoices, FIRST_SOURCE_PORT, type Firewall, formatNodeRuleset, SOURCE_PORT_STEP } from './rulesets.ts'
+import {
+  ABSENT_MAC,
+  type AddressName,
+  buildTopology,
+  type ClusterName,
+  type Endpoint,
+  FAMILIES,
+  type Family,
+  getAddress,
+  getMac,
+  getNamespace,
+  getOtherNode,
+  LOAD_BALANCER_ADDRESSES,
+  listHosts,
+  NODES,
+  type NodeNumber,
+  RESTRICTED_PORT,
+  SERVICE_PORT,
+} from './topology.ts'
+
+/** The configuration of the clusters. The reference has only the first two fields. */
+export type Scenario = Readonly<{
+  firewalls: Readonly<Record<NodeNumber, Firewall>>
+  /** With 35, 34 or 33, kube-proxy chooses a flow's second endpoint for the first, second or third copy. */
+  secondChoiceTtl: number
+  avoided: readonly Endpoint[]
+  /** The network in which the nodes forward packets to each other. The addresses are announced on `uplink`. */
+  forwardingLink: 'uplink' | 'internal'
+  /** Whether a forwarded packet goes back and forth until it has used up its hops. */
+  hasForwardingLoop: boolean
+  /** The agents' flag of this name. A low value opens the circuit breaker. */
+  packetsPerSecond: number
+}>
+
+export type Delivery = Readonly<{
+  flow: Flow
+  isIcmpError: boolean
+  hasSyn: boolean
+  host: string
+  /** The host, with the addresses and the port that it saw. */
+  receiver: string
+}>
+
+/** The numbers of copies, under keys such as "redispatched ipv4" and "forwarded ipv6". */
+export type CopyCounts = Record<string, number>
+
+/** The fragments of a test case have IDs from 0 to this number - 1. */
+export const IDS_PER_TEST_CASE = 2
+const LOOPBACK_INDEX = '1'
+const BUCKETS = 256
+const DESTINATION_UNREACHABLE = { [PROTOCOLS.icmp]: 3, [PROTOCOLS.icmpv6]: 1 } as Readonly<Record<number, number>>
+
+/** Incomplete datagrams must neither fill the kernel's memory for them, nor last until their ID is used again. */
+const REASSEMBLY_SETTINGS = [
+  'net.ipv4.ipfrag_time=1',
+  'net.ipv4.ipfrag_high_thresh=64000000',
+  'net.netfilter.nf_conntrack_frag6_timeout=1',
+  'net.netfilter.nf_conntrack_frag6_high_thresh=64000000',
+]
+
+export class Lab {
+  readonly #driver = spawn(buildNativeTestTool('test/integration/netns/packet-driver.c'), [
+    ...listHosts('tested'),
+    ...listHosts('reference'),
+  ])
+  readonly #output = createInterface({ input: this.#driver.stdout })[Symbol.asyncIterator]()
+  readonly #agents = NODES.map((node) => ({ node, agent: new NftablesAgentFixture(node) }))
+  #speakers: readonly NftablesAgentClient[] = []
+  /** For each cluster and each value of a port's low bits, the number of ports that have a conntrack entry. */
+  readonly #usedPorts = new Map<string, number>()
+  #nextId = 0
+
+  static async start(): Promise<Lab> {
+    await buildTopology()
+
+    const lab = new Lab()
+    lab.#driver.stderr.pipe(process.stderr)
+    return lab
+  }
+
+  /** Replaces all rules, and makes the nodes forget all flows. */
+  async configure(scenario: Scenario): Promise<void> {
+    for (const speaker of this.#speakers) speaker.close()
+    const command = [AGENT_BINARY, `--packets-per-second=${scenario.packetsPerSecond}`]
+    await Promise.all(this.#agents.map(({ agent }) => agent.restart(command)))
+
+    await Promise.all(
+      NODES.flatMap((node) => [resetNode('tested', node, scenario), resetNode('reference', node, scenario)]),
+    )
+    this.#usedPorts.clear()
+
+    this.#speakers = this.#agents.map(({ node, agent }) => startSpeaker(node, agent.socketPath, scenario))
+    await Promise.all(this.#speakers.map((speaker) => speaker.waitUntilWritten()))
+  }
+
+  /** Sends test cases into a cluster, and returns the deliveries of their packets. */
+  async send(cluster: ClusterName, testCases: readonly TestCase[]): Promise<readonly Delivery[]> {
+    const sourcePorts = new Map(testCases.flatMap(listFlows).map((flow) => [flow, this.#takeSourcePort(cluster, flow)]))
+
+    const lines = testCases.flatMap((testCase) => {
+      const firstId = this.#takeIds()
+      const encode = (packet: Packet) =>
+        encodeFrame(cluster, packet, { firstId, sourcePort: sourcePorts.get(packet.flow) ?? 0 })
+      return testCase.map((batch) => `${batch.map(encode).join(' ')}\n`)
+    })
+    this.#driver.stdin.write(`${lines.join('')}\n`)
+
+    const flowsByPort = new Map([...sourcePorts].map(([flow, port]) => [port, flow]))
+    const output = await this.#readOutput()
+    return output.flatMap((line) => parseDelivery(line, flowsByPort) ?? [])
+  }
+
+  /** Returns how many copies node-1 has made since `configure`. */
+  async countCopies(): Promise<CopyCounts> {
+    const listing = await listNftObjects('node-1', 'counters')
+    const counts: CopyCounts = {}
+
+    for (const [, ip, body = ''] of listing.matchAll(/table (ip6?) instruments \{(.*?)\n\}/gs)) {
+      for (const [, name, packets] of body.matchAll(/counter (\w+) \{\s*packets (\d+)/g)) {
+        counts[`${name} ${ip === 'ip' ? 'ipv4' : 'ipv6'}`] = Number(packets)
+      }
+    }
+    return counts
+  }
+
+  stop(): void {
+    for (const speaker of this.#speakers) speaker.close()
+    this.#driver.kill()
+    stopForwardingFixture()
+  }
+
+  #takeSourcePort(cluster: ClusterName, flow: Flow): number {
+    const lowBits = encodeChoices(flow)
+    const key = `${cluster} ${lowBits}`
+    const usedCount = this.#usedPorts.get(key) ?? 0
+    this.#usedPorts.set(key, usedCount + 1)
+
+    const port = FIRST_SOURCE_PORT + usedCount * SOURCE_PORT_STEP + lowBits
+    assert.ok(port <= 0xffff, 'the scenario has used up its source ports; send fewer flows')
+    return port
+  }
+
+  #takeIds(): number {
+    const firstId = this.#nextId
+    this.#nextId = (firstId + IDS_PER_TEST_CASE) % 0x1_0000
+    return firstId
+  }
+
+  async #readOutput(): Promise<readonly string[]> {
+    const lines: string[] = []
+
+    for (;;) {
+      const { value: line, done } = await this.#output.next()
+      assert.ok(!done, 'packet-driver has exited')
+      if (line === 'done') return lines
+
+      lines.push(line)
+    }
+  }
+}
+
+async function resetNode(cluster: ClusterName, node: NodeNumber, scenario: Scenario): Promise<void> {
+  const firewall = scenario.firewalls[node]
+  const interfaces = ['all', 'uplink', 'internal', 'cali1']
+  const filters = interfaces.map((name) => `net.ipv4.conf.${name}.rp_filter=${firewall.reversePathFilter}`)
+
+  const script = `nft -f -; conntrack --flush; sysctl ${[...filters, ...REASSEMBLY_SETTINGS].join(' ')}`
+  const command = buildNetnsCommand(getNamespace(cluster, `node-${node}`), 'sh', '-ec', script)
+  await run(command, formatNodeRuleset(node, firewall, scenario.secondChoiceTtl))
+}
+
+/** Gives an agent the entries of all features that are on by default, and of direct server return. */
+function startSpeaker(node: NodeNumber, socketPath: string, scenario: Scenario): NftablesAgentClient {
+  const tables = ['forwarding', 'retry', 'redispatch'] as const
+  const speaker = new NftablesAgentClient({ socketPath, tables, clock: systemClock, onChange() {} })
+
+  for (const family of FAMILIES) {
+    for (const name of LOAD_BALANCER_ADDRESSES) {
+      const service = `default/${name}-${family}`
+      const ip = getIp(name, family)
+      const avoided = scenario.avoided.map((pod) => toRedispatchEntry({ ip, pod: getIp(pod, family) }))
+
+      speaker.set(service, { forwards: listForwardingEntries(node, name, family, scenario), rejects: [] })
+      speaker.setEntries('retry', service, [toRetryEntry({ ip, port: SERVICE_PORT })])
+      speaker.setEntries('redispatch', service, avoided)
+    }
+  }
+
+  speaker.start()
+  return speaker
+}
+
+function listForwardingEntries(
+  node: NodeNumber,
+  name: AddressName,
+  family: Family,
+  { forwardingLink, hasForwardingLoop }: Scenario,
+): readonly ForwardingEntry[] {
+  const other = getIp(`node-${getOtherNode(node)}/${forwardingLink}`, family)
+  const targets = hasForwardingLoop ? [other, other] : [other, undefined, other]
+
+  // node-2 owns all buckets, so that the path of a flow does not depend on its source port.
+  const bucket = node === 2 ? [other] : [undefined, undefined, other]
+  const buckets = name === 'balanced' ? Array.from({ length: BUCKETS }, () => bucket) : undefined
+
+  const links: ForwardingInterface[] = [{ name: 'uplink', role: 'ingress' }]
+  if (forwardingLink === 'internal') links.push({ name: 'internal', role: 'transit' })
+
+  const entry = { ip: getIp(name, family), targets, buckets, links }
+  const clientRange = parseCidr(`${getAddress('client', family)}/${family === 'ipv4' ? 32 : 128}`)
+  return [
+    { ...entry, port: SERVICE_PORT },
+    { ...entry, port: RESTRICTED_PORT, sourceRanges: [clientRange ?? assert.fail()] },
+  ]
+}
+
+const getIp = (name: AddressName, family: Family) => mustParseIp(getAddress(name, family))
+
+/** Returns the Ethernet frame in hex. */
+function encodeFrame(cluster: ClusterName, packet: Packet, numbers: PacketNumbers): string {
+  const macs = getMac(cluster, packet.ingress.node, packet.ingress.link) + ABSENT_MAC
+  const etherType = packet.flow.family === 'ipv4' ? '0800' : '86dd'
+
+  return macs.replaceAll(':', '') + etherType + encodePacket(packet, numbers).toString('hex')
+}
+
+/** Parses a line of packet-driver.c. Returns null for a packet that a host has sent, such as an ICMP error. */
+function parseDelivery(line: string, flowsByPort: ReadonlyMap<number, Flow>): Delivery | null {
+  const [namespace = '', protocolText, interfaceIndex, source, destination, headerHex = ''] = line.split(' ')
+  const protocol = Number(protocolText)
+  const header = Buffer.from(headerHex, 'hex')
+
+  const isIcmpError = protocol === PROTOCOLS.icmp || protocol === PROTOCOLS.icmpv6
+  if (isIcmpError && header[0] !== DESTINATION_UNREACHABLE[protocol]) return null
+
+  const flow = flowsByPort.get(header.readUInt16BE(isIcmpError ? 4 : 0))
+  if (!flow) return null
+
+  const host = namespace.replace('reference-', '')
+  const port = isIcmpError ? 'ICMP' : `port ${header.readUInt16BE(2)}`
+  // A socket that is bound to `lo` trusts its packets to be local.
+  const origin = interfaceIndex === LOOPBACK_INDEX ? `${source} on lo` : source
+
+  const hasSyn = protocol === PROTOCOLS.tcp && (header.readUInt8(13) & TCP_FLAGS.syn) !== 0
+  return { flow, isIcmpError, hasSyn, host, receiver: `${host} at ${destination} ${port} from ${origin}` }
+}

@@ -1,0 +1,168 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Decides which deliveries of the tested cluster are legal, by sending plain packets into the reference cluster. */
+import type { Delivery, Lab, Scenario } from './lab.ts'
+import type { Flow, Packet, TestCase } from './packets.ts'
+import { passesRawChain } from './rulesets.ts'
+import { ENDPOINTS, type Ingress, LOAD_BALANCER_ADDRESSES, NODES, RESTRICTED_PORT, SERVICE_PORT } from './topology.ts'
+
+export type Violation = Readonly<{ testCase: TestCase; description: string }>
+
+/** A plain packet, and the interface of an ICMP error that follows it, if any. Its flow's endpoints do not matter. */
+type Query = Readonly<{ flow: Flow; ingress: Ingress; icmpIngress?: Ingress }>
+
+type SentPacket = Pick<Delivery, 'flow' | 'isIcmpError' | 'hasSyn'>
+
+/** Judges the test cases of one scenario, with which the lab must be configured. */
+export class Oracle {
+  /** The number of deliveries that have been judged. */
+  deliveryCount = 0
+  readonly #lab: Lab
+  readonly #scenario: Scenario
+  /** For the key of each query, its receivers in the reference cluster with any choice of kube-proxy. */
+  readonly #receivers = new Map<string, Set<string>>()
+
+  constructor(lab: Lab, scenario: Scenario) {
+    this.#lab = lab
+    this.#scenario = scenario
+  }
+
+  /** Sends test cases into the tested cluster, and returns their illegal deliveries. */
+  async findViolations(testCases: readonly TestCase[]): Promise<readonly Violation[]> {
+    const deliveries = await this.#lab.send('tested', testCases)
+    this.deliveryCount += deliveries.length
+
+    const deliveriesByFlow = Map.groupBy(deliveries, ({ flow }) => flow)
+    const claims = testCases.flatMap((testCase) => {
+      const flows = new Set(testCase.flat().map(({ flow }) => flow))
+      const own = [...flows].flatMap((flow) => deliveriesByFlow.get(flow) ?? [])
+      return own.map((delivery) => ({ testCase, delivery, own, queries: this.#listQueries(delivery, testCase) }))
+    })
+    await this.#askReference(claims.flatMap(({ queries }) => queries))
+
+    return claims.flatMap(({ testCase, delivery, own, queries }) => {
+      const description = this.#explainBypass(delivery, queries) ?? explainDuplicate(delivery, own, testCase)
+      return description === null ? [] : [{ testCase, description }]
+    })
+  }
+
+  /** Removes packets from the test case of a violation for as long as a violation remains. */
+  async shrink(violation: Violation): Promise<Violation> {
+    for (const smaller of listWithoutOnePacket(violation.testCase)) {
+      const [remaining] = await this.findViolations([smaller])
+      if (remaining) return await this.shrink(remaining)
+    }
+    return violation
+  }
+
+  #explainBypass({ receiver }: Delivery, queries: readonly Query[]): string | null {
+    const isLegal = queries.some((query) => this.#receivers.get(getQueryKey(query))?.has(receiver))
+    return isLegal ? null : `a packet reached ${receiver}, which no plain packet does without our tables`
+  }
+
+  /** Returns the queries of which one must have the same receiver as a delivery. */
+  #listQueries(delivery: Delivery, testCase: TestCase): readonly Query[] {
+    const { flow, isIcmpError } = delivery
+    const ingresses = listIngresses(flow, testCase.flat())
+    const addForwarding = (packet: Pick<Delivery, 'isIcmpError' | 'hasSyn'>) =>
+      ingresses.flatMap((ingress) => this.#listEquivalentIngresses(ingress, { flow, ...packet }))
+
+    if (!isIcmpError) return addForwarding(delivery).map((ingress) => ({ flow, ingress }))
+
+    // An ICMP error follows the conntrack entry that any other packet of its flow has created.
+    const openers = addForwarding({ isIcmpError: false, hasSyn: false })
+    return addForwarding(delivery).flatMap((icmpIngress) => openers.map((ingress) => ({ flow, ingress, icmpIngress })))
+  }
+
+  /** A packet that may be forwarded counts as sent to either node, on its own network or on that of the copies. */
+  #listEquivalentIngresses(ingress: Ingress, packet: SentPacket): readonly Ingress[] {
+    if (!this.#mayForward(ingress, packet)) return [ingress]
+
+    const links = [ingress.link, this.#scenario.forwardingLink]
+    return NODES.flatMap((node) => links.map((link) => ({ node, link })))
+  }
+
+  #mayForward({ node, link }: Ingress, { flow, isIcmpError, hasSyn }: SentPacket): boolean {
+    const { forwardingLink, firewalls } = this.#scenario
+    const isLoadBalancer = LOAD_BALANCER_ADDRESSES.some((name) => name === flow.destination)
+    const isPortOpen = flow.port === SERVICE_PORT || (flow.port === RESTRICTED_PORT && flow.source === 'client')
+
+    if (!isLoadBalancer || flow.protocol !== 'tcp') return false
+    if (link !== 'uplink' && link !== forwardingLink) return false
+    if (hasSyn && flow.destination !== 'balanced') return false
+    if (!isPortOpen && !isIcmpError) return false
+
+    return passesRawChain(firewalls[node], flow, link, !isIcmpError)
+  }
+
+  async #askReference(queries: readonly Query[]): Promise<void> {
+    const testCases: TestCase[] = []
+    const receiversByFlow = new Map<Flow, Set<string>>()
+
+    for (const query of queries) {
+      const key = getQueryKey(query)
+      if (this.#receivers.has(key)) continue
+
+      const receivers = new Set<string>()
+      this.#receivers.set(key, receivers)
+
+      for (const endpoint of ENDPOINTS) {
+        // The second endpoint does not matter, and varies only to spread the flows over all source ports.
+        const second = ENDPOINTS[this.#receivers.size % ENDPOINTS.length] ?? endpoint
+        const flow: Flow = { ...query.flow, endpoints: [endpoint, second] }
+        receiversByFlow.set(flow, receivers)
+        testCases.push(buildPlainPackets({ ...query, flow }))
+      }
+    }
+
+    for (const { flow, receiver } of await this.#lab.send('reference', testCases)) {
+      receiversByFlow.get(flow)?.add(receiver)
+    }
+  }
+}
+
+function getQueryKey({ flow: { endpoints: _, ...fields }, ingress, icmpIngress }: Query): string {
+  return JSON.stringify([fields, ingress, icmpIngress])
+}
+
+function buildPlainPackets({ flow, ingress, icmpIngress }: Query): TestCase {
+  const plain = [{ flow, ingress }]
+  return icmpIngress ? [plain, [{ flow, ingress: icmpIngress, kind: 'icmpError' }]] : [plain]
+}
+
+/**
+ * Returns the interfaces on which a client has sent the packets of a flow. Without our tables too, a reassembled packet
+ * has the interface of the fragment that arrived last, and that fragment may come from another flow.
+ */
+function listIngresses(flow: Flow, packets: readonly Packet[]): readonly Ingress[] {
+  const fromClients = packets.filter(({ kind }) => kind !== 'synAck')
+  const own = fromClients.filter((packet) => packet.flow === flow)
+  const completing = fromClients.filter((packet) => own.some((other) => canBeReassembled(packet, other)))
+
+  return [...own, ...completing].map(({ ingress }) => ingress)
+}
+
+function canBeReassembled(a: Packet, b: Packet): boolean {
+  const formatKey = ({ flow, ingress, fragment }: Packet) =>
+    [ingress.node, flow.family, flow.source, flow.destination, fragment?.id].join()
+
+  return a.fragment !== undefined && formatKey(a) === formatKey(b)
+}
+
+/** A datagram has been sent as often as its first fragment, which has the source port. */
+function explainDuplicate(delivery: Delivery, deliveries: readonly Delivery[], testCase: TestCase): string | null {
+  const { flow, isIcmpError } = delivery
+  const kind = isIcmpError ? 'icmpError' : undefined
+
+  const isSameDatagram = (packet: Packet) => packet.flow === flow && packet.kind === kind && !packet.fragment?.start
+  const sentCount = testCase.flat().filter(isSameDatagram).length
+  const arrivedCount = deliveries.filter((other) => other.flow === flow && other.isIcmpError === isIcmpError).length
+
+  if (arrivedCount <= sentCount) return null
+  return `${sentCount} packets of a flow were sent and ${arrivedCount} arrived, one of them at ${delivery.receiver}`
+}
+
+function listWithoutOnePacket(testCase: TestCase): readonly TestCase[] {
+  return testCase.flatMap((batch, batchIndex) =>
+    batch.map((_, index) => testCase.with(batchIndex, batch.toSpliced(index, 1)).filter(({ length }) => length > 0)),
+  )
+}
