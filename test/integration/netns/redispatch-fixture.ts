@@ -3,7 +3,8 @@
  * Runs redispatch on node-1 of conn-forwarding-fixture.ts. This process is the client and the speaker.
  *
  * The stand-in for kube-proxy chooses a Pod by the packet's TTL, so that each test knows the choice for an original and
- * for its copies. All three Pods count the first packets that reach them.
+ * for its copies. All three Pods count the first packets that reach them, and the router counts the copies that leave
+ * the node.
  */
 import assert from 'node:assert/strict'
 import { createSocket } from 'node:dgram'
@@ -33,6 +34,7 @@ import {
 export const NODE = 'node-1'
 /** The Services' port for TCP and UDP. The Pods have another, so a copy works only if its port is restored. */
 export const PORT = 90
+export const POD_PORT = 80
 /** The network namespace of each Pod, and its addresses in the order of SERVICE_IPS. */
 const PODS = {
   local: { host: 'pod-1', ips: ['10.244.1.2', 'fd02:1::2'] },
@@ -42,7 +44,7 @@ const PODS = {
 const FIRST_COPY_TTL = 35
 
 export type Pod = keyof typeof PODS
-export type Arrivals = Readonly<Partial<Record<Pod, number>>>
+export type Arrivals = Readonly<Partial<Record<Pod | 'router', number>>>
 
 /** Runs a shell script on node-1, and returns its output. */
 export const runOnNode = (script: string) => run(buildNetnsCommand(NODE, 'sh', '-ec', script))
@@ -80,6 +82,7 @@ export class RedispatchNode {
     const [agent] = await buildForwardingNetwork([uplink, 'cable', 'cable', 'cable'])
     await routeServicesToNode(1)
     await Promise.all(Object.values(PODS).map(({ host, ips }) => addArrivalCounter(host, ips)))
+    await addEscapeCounter()
 
     // A packet that waits for ARP or NDP could arrive during the next test.
     for (const pod of ['local', 'remote'] as const) {
@@ -137,14 +140,14 @@ export async function choosePods(choice: Readonly<{ original: Pod; copy?: Pod; l
     [`<= ${FIRST_COPY_TTL}`, choice.copy],
   ] as const
 
-  const prefix = `add rule inet proxy services meta l4proto { tcp, udp } th dport ${PORT}`
+  const prefix = `add rule inet proxy services meta l4proto { tcp, udp } th dport { ${PORT}, ${POD_PORT} }`
   const rules = podsByTtl.flatMap(([ttl, pod]) => {
     if (!pod) return []
     const [ipv4, ipv6] = PODS[pod].ips
     const masquerade = pod === 'remote' ? 'meta mark set 0x4000' : ''
     return [
-      `${prefix} ip ttl ${ttl} ${masquerade} dnat ip to ${ipv4}:80`,
-      `${prefix} ip6 hoplimit ${ttl} ${masquerade} dnat ip6 to [${ipv6}]:80`,
+      `${prefix} ip ttl ${ttl} ${masquerade} dnat ip to ${ipv4}:${POD_PORT}`,
+      `${prefix} ip6 hoplimit ${ttl} ${masquerade} dnat ip6 to [${ipv6}]:${POD_PORT}`,
     ]
   })
 
@@ -187,19 +190,20 @@ export async function sendFlows(ip: string, options: FlowOptions = {}): Promise<
   return await takeArrivals()
 }
 
-/** Returns how many datagrams and SYNs have reached each Pod since the last call. Pods without any are left out. */
-async function takeArrivals(): Promise<Arrivals> {
-  const counts = Object.entries(PODS).map(async ([pod, { host }]) => {
-    const listing = await run(buildNetnsCommand(host, 'nft', 'reset', 'counter', 'inet', 'pod', 'arrivals'))
-    return [pod, Number(/packets (\d+)/.exec(listing)?.[1])] as const
+/** Returns how many datagrams and SYNs have reached each receiver since the last call. Those without any are left out. */
+export async function takeArrivals(): Promise<Arrivals> {
+  const receivers = { ...PODS, router: { host: 'router' } }
+  const counts = Object.entries(receivers).map(async ([receiver, { host }]) => {
+    const listing = await run(buildNetnsCommand(host, 'nft', 'reset', 'counter', 'inet', 'observer', 'arrivals'))
+    return [receiver, Number(/packets (\d+)/.exec(listing)?.[1])] as const
   })
 
   return Object.fromEntries((await Promise.all(counts)).filter(([, count]) => count !== 0))
 }
 
 /** Opens a TCP connection, and waits for an echo on it. */
-export async function assertEchoes(ip: string): Promise<void> {
-  const socket = connect({ host: ip, port: PORT, localPort: takeSourcePort() })
+export async function assertEchoes(ip: string, port = PORT): Promise<void> {
+  const socket = connect({ host: ip, port, localPort: takeSourcePort() })
   socket.write('?')
   await once(socket, 'data', { signal: AbortSignal.timeout(TIMEOUT_MS) }).finally(() => socket.destroy())
 }
@@ -210,5 +214,12 @@ async function addArrivalCounter(host: string, [ipv4, ipv6]: readonly string[]):
   const isForPod = [`ip daddr ${ipv4} th dport 80`, `ip6 daddr ${ipv6} th dport 80`, `th dport ${PORT}`]
   const rules = isFirstPacket.flatMap((first) => isForPod.map((match) => `${first} ${match} counter name arrivals`))
 
-  await applyNftScript(host, `table inet pod {\ncounter arrivals {}\n${buildChain('input', rules.join('; '))}\n}`)
+  await applyNftScript(host, `table inet observer {\ncounter arrivals {}\n${buildChain('input', rules.join('; '))}\n}`)
+}
+
+/** kube-proxy translates the port of every packet that it sends on, so only a copy can leave the node with PORT. */
+async function addEscapeCounter(): Promise<void> {
+  const chain = buildChain('prerouting', `iifname switch th dport ${PORT} counter name arrivals`)
+
+  await applyNftScript('router', `table inet observer {\ncounter arrivals {}\n${chain}\n}`)
 }

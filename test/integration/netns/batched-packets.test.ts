@@ -1,0 +1,108 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Tests redispatch and connection forwarding with packets that a network card hands to the kernel in one batch. */
+import '../../framework/netns/enter-sandbox.ts'
+import assert from 'node:assert/strict'
+import { after, test } from 'node:test'
+import { TCP_FLAGS } from './conn-forwarding-forged-packets.ts'
+import { Lab, type Scenario } from './firewall-search/lab.ts'
+import { type Batch, type Flow, type Packet, TRANSPORT_HEADER_BYTES } from './firewall-search/packets.ts'
+import type { Firewall, FirewallRule } from './firewall-search/rulesets.ts'
+import { FAMILIES, NODES, PRIVATE_PORT, SERVICE_PORT } from './firewall-search/topology.ts'
+
+const FRAGMENT_BYTES = 24
+const UPLINK = { node: 1, link: 'uplink' } as const
+/** kube-proxy chooses the dead Pod for this flow, and pod-1 for its copies. */
+const QUERY: Flow = {
+  family: 'ipv4',
+  protocol: 'udp',
+  source: 'client',
+  destination: 'loadBalancer',
+  port: SERVICE_PORT,
+  endpoints: ['deadPod', 'pod-1'],
+}
+/** No node knows this flow, so its ACK goes to node-2, returns to node-1, and reaches pod-1. */
+const STRAY_ACK: Packet = {
+  flow: { ...QUERY, protocol: 'tcp', endpoints: ['pod-1', 'pod-1'] },
+  ingress: UPLINK,
+  tcpFlags: TCP_FLAGS.ack,
+}
+
+const lab = await Lab.start()
+after(() => lab.stop())
+
+/** Configures the lab with a firewall that accepts all packets, except those that `forwardRules` drop in FORWARD. */
+async function configure(forwardingLink: Scenario['forwardingLink'], forwardRules: readonly FirewallRule[] = []) {
+  const open = { rules: [], policy: 'accept' } as const
+  const firewall: Firewall = {
+    chains: { raw: open, mangle: open, input: open, forward: { ...open, rules: forwardRules } },
+    isStateful: false,
+    reversePathFilter: 0,
+  }
+
+  await lab.configure({
+    firewalls: { 1: firewall, 2: firewall },
+    secondChoiceTtl: 35,
+    avoided: ['deadPod'],
+    forwardingLink,
+    hasForwardingLoop: false,
+    packetsPerSecond: 100_000,
+  })
+}
+
+/** Sends a batch, and returns the host of each delivery. */
+async function listReceivingHosts(batch: Batch): Promise<readonly string[]> {
+  const deliveries = await lab.send('tested', [[batch]])
+  return deliveries.map(({ host }) => host)
+}
+
+/** The fragments have the same size, so the kernel splits a copy at the same place. */
+function split(packet: Packet): readonly [first: Packet, last: Packet] {
+  const dataBytes = 2 * FRAGMENT_BYTES - TRANSPORT_HEADER_BYTES[packet.flow.protocol]
+
+  return [
+    { ...packet, dataBytes, fragment: { id: 0, start: 0, end: FRAGMENT_BYTES } },
+    { ...packet, dataBytes, fragment: { id: 0, start: FRAGMENT_BYTES } },
+  ]
+}
+
+for (const family of FAMILIES) {
+  test(`redispatch copies both ${family} queries of a resolver, although no copy has returned yet`, async () => {
+    await configure('uplink')
+    const query = { flow: { ...QUERY, family }, ingress: UPLINK }
+
+    assert.deepEqual(await listReceivingHosts([query, query]), ['pod-1', 'pod-1'])
+  })
+}
+
+test('redispatch delivers a fragmented datagram once', async () => {
+  await configure('uplink')
+
+  assert.deepEqual(await listReceivingHosts(split({ flow: QUERY, ingress: UPLINK })), ['pod-1'])
+})
+
+test("the last fragment of redispatch's copy leads no other datagram to a socket of the node", async () => {
+  await configure('uplink')
+  const [incomplete] = split({ flow: { ...QUERY, port: PRIVATE_PORT }, ingress: UPLINK })
+
+  const hosts = await listReceivingHosts([...split({ flow: QUERY, ingress: UPLINK }), incomplete])
+
+  assert.deepEqual(hosts, [])
+})
+
+test('connection forwarding delivers a fragmented segment if it stays in its network', async () => {
+  await configure('uplink')
+
+  assert.deepEqual(await listReceivingHosts(split(STRAY_ACK)), ['pod-1'])
+  assert.equal((await lab.countCopies())['forwarded ipv4'], 1)
+})
+
+for (const node of NODES) {
+  test(`the last fragment of a forwarded segment leads no SYN past a rule for the uplink of node-${node}`, async () => {
+    await configure('internal', [{ input: 'uplink', verdict: 'drop' }])
+    const flow: Flow = { ...STRAY_ACK.flow, endpoints: ['pod-2', 'pod-2'] }
+    const [incompleteSyn] = split({ flow, ingress: { node, link: 'uplink' } })
+
+    assert.deepEqual(await listReceivingHosts([STRAY_ACK]), ['pod-1'])
+    assert.deepEqual(await listReceivingHosts([...split(STRAY_ACK), incompleteSyn]), [])
+  })
+}
