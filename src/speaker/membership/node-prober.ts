@@ -37,7 +37,8 @@ const SILENT_AFTER_FAILURES = 2
 /** These probes take about as long as the memberlist alone needs to notice a failure. */
 const DOWN_AFTER_FAILURES = 10
 
-type Listener = (state: NodeState) => void
+/** A node is also `running` after one failed probe, and while the local link is down. `isAnswered` is then false. */
+type Listener = (state: NodeState, isAnswered: boolean) => void
 type Watch = Readonly<{ listeners: Set<Listener>; stopping: AbortController }>
 
 /** Probes each node once for all features that watch it. */
@@ -82,7 +83,7 @@ export class NodeProber {
       if (!isAnswered) await this.#sleepUntil(startMs + PROBE_TIMEOUT_MS, signal)
 
       failures = isAnswered || isLinkDown() ? 0 : failures + 1
-      for (const listener of listeners) listener(toNodeState(failures))
+      for (const listener of listeners) listener(toNodeState(failures), isAnswered)
 
       if (isAnswered) await this.#sleepUntil(startMs + PROBE_INTERVAL_MS, signal)
     }
