@@ -38,6 +38,7 @@ static struct observer {
   const char *host;
   int family, protocol, fd;
 } observers[MAX_OBSERVERS];
+
 static int poller;
 
 static long must(long result, const char *what) {
@@ -83,7 +84,8 @@ static void print_delivery(const struct observer *observer) {
   uint8_t packet[128] = {0};
   struct sockaddr_in6 source;
   struct cmsghdr control[8];
-  struct msghdr message = {&source, sizeof source, &(struct iovec){packet, sizeof packet}, 1, control, sizeof control, 0};
+  struct msghdr message = {&source, sizeof source, &(struct iovec){packet, sizeof packet}, 1, control, sizeof control,
+                           0};
   if (recvmsg(observer->fd, &message, 0) < 0) return; /* an ICMPv6 message has a wrong checksum */
 
   const uint8_t *header = packet;
