@@ -6,7 +6,7 @@
 import { run } from '../framework/netns/run-command.ts'
 import {
   buildForwardingList,
-  buildForwardingNetwork,
+  buildNetworkWithOffload,
   mustParseIp,
   PEER_TOOL,
   routeServicesToNode,
@@ -19,7 +19,7 @@ export type ForwardingLatencies = Readonly<{ connect: number; packet: number }>
 export type ForwardingOverheadRun = Readonly<{ withoutRules: ForwardingLatencies; withRules: ForwardingLatencies }>
 
 const RUNS = 20
-const [writer] = await buildForwardingNetwork()
+const [writer] = await buildNetworkWithOffload()
 await Promise.all([routeServicesToNode(1), writer.restart()])
 const extraAddresses = Array.from({ length: 2000 }, (_, number) => mustParseIp(`198.18.${number >> 8}.${number & 255}`))
 const baseList = buildForwardingList(1)

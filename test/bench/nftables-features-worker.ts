@@ -16,7 +16,7 @@ import { buildNativeTestTool } from '../framework/netns/network-namespace.ts'
 import { run } from '../framework/netns/run-command.ts'
 import {
   applyNftScript,
-  buildForwardingNetwork,
+  buildNetworkWithOffload,
   mustParseIp,
   runIpBatch,
   stopForwardingFixture,
@@ -114,7 +114,7 @@ function parseVariant(variant: string): FeatureSettings {
   return { method, tables: SERVICE_TABLES.filter((table) => names.split(',').includes(table)), services }
 }
 
-const agents = (await buildForwardingNetwork()).slice(0, NODES.length)
+const agents = (await buildNetworkWithOffload()).slice(0, NODES.length)
 await addDmzNetwork(NODES)
 // The fixture's routes make the client acknowledge each segment at once, which would add a packet to each timed reply.
 await run(['ip', '-batch', '-'], 'route replace default via 198.51.100.1\nroute replace ::/0 via fd01::1')

@@ -12,8 +12,8 @@ import { run } from '../framework/netns/run-command.ts'
 import {
   applyNftScript,
   buildForwardingList,
-  buildForwardingNetwork,
   buildNetnsCommand,
+  buildNetworkWithOffload,
   getNodeAddress,
   listNftObjects,
   runIpBatch,
@@ -47,7 +47,7 @@ const SERVER = `const chunk = Buffer.alloc(65536)
   serve(${PORTS.upload}, (socket) => socket.on('data', () => socket.write(Buffer.alloc(Math.floor(socket.bytesRead / ${RECEIPT_BYTES}) - socket.bytesWritten))))
     .on('listening', () => console.log('ready'))`
 
-export const agents = (await buildForwardingNetwork()).slice(0, 3)
+export const agents = (await buildNetworkWithOffload()).slice(0, 3)
 // A large GSO packet would take a slow link for too long, and BBR would hide the loss of packets.
 const TUNE_TCP = [
   'sh',

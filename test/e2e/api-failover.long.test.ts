@@ -3,6 +3,7 @@
 import '../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
 import { before, test } from 'node:test'
+import { disableChecksumOffload } from '../framework/netns/checksum-offload.ts'
 import { formatMeasurement } from './api-failover/client.ts'
 import { type ApiFailoverFixture, createApiFailoverFixture } from './api-failover/fixture.ts'
 import { SCENARIOS } from './api-failover/scenarios.ts'
@@ -11,6 +12,7 @@ let fixture: ApiFailoverFixture
 
 before(async () => {
   fixture = await createApiFailoverFixture()
+  await disableChecksumOffload()
   await fixture.ensureApiServers({ shutdownDelaySeconds: 5 })
 })
 

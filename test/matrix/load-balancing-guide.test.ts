@@ -15,6 +15,7 @@ import { DocPageRunner, type ReaderShell } from '../e2e/doc-page-runner.ts'
 import { createReaderCluster } from '../e2e/start-fixture.ts'
 import { LAUNCHER } from '../framework/apiserver/metallb-process.ts'
 import { E2E_TIMEOUT_MS } from '../framework/cluster/e2e-fixture.ts'
+import { disableChecksumOffload } from '../framework/netns/checksum-offload.ts'
 import { pollUntil } from '../framework/netns/poll.ts'
 
 const SCREENSHOT_PATH = join(import.meta.dirname, '../../build/test/page/load-balancing.png')
@@ -27,6 +28,7 @@ let guide: DocPageRunner
 
 before(async () => {
   shell = (await createReaderCluster(false)).shell
+  await disableChecksumOffload()
   guide = new DocPageRunner('docs/guides/load-balancing.md', shell)
   const tutorial = new DocPageRunner('docs/tutorials/first-address.md', shell)
   await tutorial.run('With existing images', 'Step 2: Create a Service')

@@ -14,6 +14,7 @@ import assert from 'node:assert/strict'
 import type { ClusterNode } from '../../framework/cluster/cluster-node.ts'
 import type { E2eCluster } from '../../framework/cluster/e2e-cluster.ts'
 import { addHosts } from '../../framework/netns/bridge-network.ts'
+import { disableChecksumOffload } from '../../framework/netns/checksum-offload.ts'
 import { formatEcmpHashSysctls } from '../../framework/netns/ecmp-hash.ts'
 import type { NetnsHost } from '../../framework/netns/netns-host.ts'
 import { run } from '../../framework/netns/run-command.ts'
@@ -115,6 +116,7 @@ export async function buildDmzNetwork({ nodes, client }: E2eCluster): Promise<Dm
     await runIpBatch(name, ...formatDefaultRoutes('192.168.1.1', '2001:db8:1::1'))
   }
   for (const { name } of nodes) await runIpBatch(name, 'link set eth1 up')
+  await disableChecksumOffload()
   return new DmzNetwork(firewall, nodes)
 }
 

@@ -9,6 +9,7 @@ import { connect, type Socket } from 'node:net'
 import { join } from 'node:path'
 import type { TestContext } from 'node:test'
 import { buildCoreObject, buildL2Advertisement, buildPoolObject } from '../../framework/builders/model/kube-objects.ts'
+import { disableChecksumOffload } from '../../framework/netns/checksum-offload.ts'
 import { run } from '../../framework/netns/run-command.ts'
 import { getSandboxDirectory } from '../../framework/netns/sandbox.ts'
 import {
@@ -123,6 +124,7 @@ async function startCluster(t: TestContext, topology: Topology): Promise<void> {
     await runIpBatch('router', [`link add back${node} type veth peer name back netns node-${node}`])
     await addRoutedNetwork(node, ['back', `back${node}`], 30 + node)
   }
+  await disableChecksumOffload()
   mkdirSync(MANIFESTS)
   writeManifests({ service: 'old', pods: [1] })
   await Promise.all(

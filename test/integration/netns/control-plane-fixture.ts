@@ -17,6 +17,7 @@ import {
 import { CONTROL_PLANE_PORTS, type ControlPlanePhase } from '../../../src/model/node/control-plane.ts'
 import { generateCertificates } from '../../framework/apiserver/credentials.ts'
 import { addHosts, buildNetwork } from '../../framework/netns/bridge-network.ts'
+import { disableChecksumOffload } from '../../framework/netns/checksum-offload.ts'
 import { buildControlPlaneCommands } from '../../framework/netns/control-plane-commands.ts'
 import { LoggedProcess } from '../../framework/netns/logged-process.ts'
 import type { NetnsHost } from '../../framework/netns/netns-host.ts'
@@ -259,6 +260,7 @@ export class Subnet {
     const config = { name: `net${this.#number}-${number}`, address: this.formatAddress(number, 'IPv4'), mac }
     const sysctls = { '../ipv6/conf/eth0/accept_dad': 0 }
     const [created] = await addHosts([{ ...config, loopbackAddresses: [], routes: [], sysctls }])
+    await disableChecksumOffload([config.name])
     const host = new Host(this, created ?? assert.fail(), this.formatAddress(number))
     this.#hosts.push(host)
     this.#test.after(() => host.stop('SIGKILL'))

@@ -10,6 +10,7 @@ import { join } from 'node:path'
 import type { TestContext } from 'node:test'
 import { buildCoreObject, buildL2Advertisement, buildPoolObject } from '../../framework/builders/model/kube-objects.ts'
 import { mention } from '../../framework/mention.ts'
+import { disableChecksumOffload } from '../../framework/netns/checksum-offload.ts'
 import type { LoggedProcess } from '../../framework/netns/logged-process.ts'
 import { run } from '../../framework/netns/run-command.ts'
 import { getSandboxDirectory } from '../../framework/netns/sandbox.ts'
@@ -133,6 +134,7 @@ async function startCluster(t: TestContext, { isAddressed, isStrict }: ScenarioO
       `link set dmz${node} master dmz up`,
     ]),
   ])
+  await disableChecksumOffload()
   await applyNftScript(
     'router',
     `table inet firewall {

@@ -27,9 +27,9 @@ import { run } from '../../framework/netns/run-command.ts'
 import {
   applyNftScript,
   buildAddressCommands,
-  buildForwardingNetwork,
   buildKubeProxyRules,
   buildNetnsCommand,
+  buildNetworkWithOffload,
   listNftObjects,
   mustParseIp,
   routeServicesToNode,
@@ -60,7 +60,8 @@ const EXTRA_PROXY_RULES = `table inet proxy { chain services {
 
 /** Starts the agent and the endpoints. Returns the agent, and each path to an endpoint with a capture of it. */
 async function startNode(t: TestContext, binary: string) {
-  const [agent] = await buildForwardingNetwork()
+  // Without offload, a veth would split merged segments between a capture and the counters.
+  const [agent] = await buildNetworkWithOffload()
   t.after(stopForwardingFixture)
   await run(['ip', '-batch', '-'], 'netns add bridged-2\nnetns add bridged-3')
   await runIpBatch('node-1', [

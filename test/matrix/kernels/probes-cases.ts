@@ -7,6 +7,7 @@
 import '../../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
+import { disableChecksumOffload } from '../../framework/netns/checksum-offload.ts'
 import { run } from '../../framework/netns/run-command.ts'
 import { startKubeProxies } from './kube-proxy.ts'
 import {
@@ -63,6 +64,7 @@ async function buildClientNetwork(t: TestContext, id: number, scripts: LinkScrip
     const addAddresses = `ip address add ${ips[0]}/24 dev lan0; ip address add ${ips[1]}/64 dev lan0`
     await runOn(name, `${script}; ip link set lan0 up; ${addAddresses}`)
   }
+  await disableChecksumOffload()
   return { ips: getIps(100), clientIps: getIps(1) }
 }
 

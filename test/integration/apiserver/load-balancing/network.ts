@@ -8,6 +8,7 @@
 import { spawn } from 'node:child_process'
 import type { TestContext } from 'node:test'
 import { createScratchDirectory } from '../../../framework/apiserver/scratch-directory.ts'
+import { disableChecksumOffload } from '../../../framework/netns/checksum-offload.ts'
 import { formatEcmpHashSysctls } from '../../../framework/netns/ecmp-hash.ts'
 import { NetnsHost } from '../../../framework/netns/netns-host.ts'
 import { waitUntil } from '../../../framework/netns/poll.ts'
@@ -84,6 +85,7 @@ export async function createNetwork(): Promise<void> {
   await createHost('client')
   await attachToSwitch('client', 'lan', 2)
   await Promise.all(NODE_NUMBERS.map(createNode))
+  await disableChecksumOffload()
   await startRouter()
 }
 
