@@ -184,6 +184,19 @@ test('a connection whose conntrack entry is lost survives on its node, as it doe
   destroySockets(opened)
 })
 
+test('connection forwarding keeps the header checksum valid if it lowers the TTL and has no other node to ask', async (t) => {
+  // The kernel recomputes the IPv4 header checksum of a copy, so only a packet that stays on its node shows a wrong one.
+  const forwards = buildForwardingList(1).forwards.map((entry) => Object.assign(entry, { targets: [undefined] }))
+  await first.sendList({ forwards, rejects: [] })
+  t.after(() => first.sendList())
+  const opened = await openConnectionsViaNode(1, 1)
+
+  await run(buildNetnsCommand('node-1', 'conntrack', '--flush'))
+
+  assert.equal(await countBrokenConnections(opened.filter(({ remotePort }) => remotePort === 80)), 0)
+  destroySockets(opened)
+})
+
 test('ICMP errors reach the Pod of a forwarded connection, so path MTU discovery works', async () => {
   const sockets = await openConnectionsViaNode(1, 1)
   await routeServicesToNode(2)
