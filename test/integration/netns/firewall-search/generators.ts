@@ -24,7 +24,8 @@ import {
 
 const SERVICE_PORTS = [SERVICE_PORT, RESTRICTED_PORT]
 const PORTS = [...SERVICE_PORTS, POD_PORT, PRIVATE_PORT]
-const FORGED_SOURCES = ['gateway', 'node-1/uplink', 'node-2/internal', 'pod-2', 'loadBalancer', 'loopback'] as const
+/** None of these is used for masquerading. Conntrack would resolve the clash by changing the port that names the flow. */
+const FORGED_SOURCES = ['gateway', 'node-1/uplink', 'deadNode', 'pod-2', 'loadBalancer', 'loopback'] as const
 const OTHER_DESTINATIONS = ['balanced', 'clusterIp', 'node-1/uplink', 'pod-1', 'pod-2', 'loopback'] as const
 /** The TTLs at which a rule of redispatch or forwarding changes its mind, and their neighbors. */
 const UNUSUAL_TTLS = [1, 2, 6, 7, 8, 14, 15, 16, 17, 23, 24, 25, 32, 33, 34, 35, 36, 37, 255]

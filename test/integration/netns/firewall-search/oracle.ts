@@ -39,10 +39,14 @@ export class Oracle {
     })
     await this.#askReference(claims.flatMap(({ queries }) => queries))
 
-    return claims.flatMap(({ testCase, delivery, own, queries }) => {
-      const description = this.#explainBypass(delivery, queries) ?? explainDuplicate(delivery, own, testCase)
-      return description === null ? [] : [{ testCase, description }]
-    })
+    const violations: Violation[] = []
+    for (const { testCase, delivery, own, queries } of claims) {
+      const isLegal =
+        this.#matchesPlainPacket(delivery, queries) || (await this.#happensInReference(delivery, testCase))
+      const description = isLegal ? explainDuplicate(delivery, own, testCase) : explainBypass(delivery)
+      if (description !== null) violations.push({ testCase, description })
+    }
+    return violations
   }
 
   /** Removes packets from the test case of a violation for as long as a violation remains. */
@@ -54,9 +58,14 @@ export class Oracle {
     return violation
   }
 
-  #explainBypass({ receiver }: Delivery, queries: readonly Query[]): string | null {
-    const isLegal = queries.some((query) => this.#receivers.get(getQueryKey(query))?.has(receiver))
-    return isLegal ? null : `a packet reached ${receiver}, which no plain packet does without our tables`
+  #matchesPlainPacket({ receiver }: Delivery, queries: readonly Query[]): boolean {
+    return queries.some((query) => this.#receivers.get(getQueryKey(query))?.has(receiver))
+  }
+
+  /** Linux has ways past a firewall of its own. For example, a routed fragment can complete a datagram on the next node. */
+  async #happensInReference({ flow, receiver }: Delivery, testCase: TestCase): Promise<boolean> {
+    const deliveries = await this.#lab.send('reference', [testCase])
+    return deliveries.some((other) => other.flow === flow && other.receiver === receiver)
   }
 
   /** Returns the queries of which one must have the same receiver as a delivery. */
@@ -120,8 +129,8 @@ export class Oracle {
   }
 }
 
-function getQueryKey({ flow: { endpoints: _, ...fields }, ingress, icmpIngress }: Query): string {
-  return JSON.stringify([fields, ingress, icmpIngress])
+function getQueryKey({ flow, ingress, icmpIngress }: Query): string {
+  return JSON.stringify([flow.family, flow.protocol, flow.source, flow.destination, flow.port, ingress, icmpIngress])
 }
 
 function buildPlainPackets({ flow, ingress, icmpIngress }: Query): TestCase {
@@ -142,10 +151,15 @@ function listIngresses(flow: Flow, packets: readonly Packet[]): readonly Ingress
 }
 
 function canBeReassembled(a: Packet, b: Packet): boolean {
-  const formatKey = ({ flow, ingress, fragment }: Packet) =>
-    [ingress.node, flow.family, flow.source, flow.destination, fragment?.id].join()
+  return a.fragment !== undefined && getReassemblyKey(a) === getReassemblyKey(b)
+}
 
-  return a.fragment !== undefined && formatKey(a) === formatKey(b)
+function getReassemblyKey({ flow, ingress, fragment }: Packet): string {
+  return [ingress.node, flow.family, flow.source, flow.destination, fragment?.id].join()
+}
+
+function explainBypass({ receiver }: Delivery): string {
+  return `a packet reached ${receiver}, which no plain packet does without our tables`
 }
 
 /** A datagram has been sent as often as its first fragment, which has the source port. */

@@ -118,18 +118,34 @@ function encodeTransport(packet: Packet, sourcePort: number, addresses: Buffer):
 
 /** The sequence numbers are those of a handshake, and of the first segment after it. */
 function encodeTcpHeader({ flow, kind, tcpFlags = TCP_FLAGS.syn }: Packet, sourcePort: number): Buffer {
-  const formatRest = (flags: number) => [0x5000 | flags, /* window */ 0xffff, /* checksum */ 0, /* urgent */ 0]
-
   if (kind === 'synAck') {
-    const numbers = [0, POD_SEQUENCE_NUMBER, 0, CLIENT_SEQUENCE_NUMBER + 1]
-    return encodeWords(POD_PORT, sourcePort, ...numbers, ...formatRest(TCP_FLAGS.syn | TCP_FLAGS.ack))
+    const flags = TCP_FLAGS.syn | TCP_FLAGS.ack
+    return encodeTcpFields([POD_PORT, sourcePort], [POD_SEQUENCE_NUMBER, CLIENT_SEQUENCE_NUMBER + 1], flags)
   }
 
-  const isSyn = (tcpFlags & TCP_FLAGS.syn) !== 0
-  const numbers = isSyn
-    ? [0, CLIENT_SEQUENCE_NUMBER, 0, 0]
-    : [0, CLIENT_SEQUENCE_NUMBER + 1, 0, POD_SEQUENCE_NUMBER + 1]
-  return encodeWords(sourcePort, flow.port, ...numbers, ...formatRest(tcpFlags))
+  const ports = [sourcePort, flow.port] as const
+  if (tcpFlags & TCP_FLAGS.syn) return encodeTcpFields(ports, [CLIENT_SEQUENCE_NUMBER, 0], tcpFlags)
+
+  return encodeTcpFields(ports, [CLIENT_SEQUENCE_NUMBER + 1, POD_SEQUENCE_NUMBER + 1], tcpFlags)
+}
+
+/** Returns a TCP header without a checksum (RFC 9293 §3.1). The sequence and acknowledgment numbers have 16 bits. */
+function encodeTcpFields(
+  ports: readonly [number, number],
+  [sequence, ack]: readonly [number, number],
+  flags: number,
+): Buffer {
+  return encodeWords(
+    ...ports,
+    0,
+    sequence,
+    0,
+    ack,
+    0x5000 | flags,
+    /* window */ 0xffff,
+    /* checksum */ 0,
+    /* urgent */ 0,
+  )
 }
 
 /** Returns a Port Unreachable (RFC 792, RFC 4443 §3.1). Its unused field has the source port, which names the flow. */

@@ -142,17 +142,18 @@ function formatKubeProxy(node: NodeNumber, family: Family, secondChoiceTtl: numb
  * as the Pods. A reset of its own would end a flow, or be mistaken for a packet of that flow.
  */
 function formatInstruments(family: Family): string {
-  const hasFlowPort = (port: string) => `meta l4proto { tcp, udp } th ${port} >= ${FIRST_SOURCE_PORT}`
+  const isFromFlow = `meta l4proto { tcp, udp } th sport >= ${FIRST_SOURCE_PORT}`
+  const isReply = `meta l4proto { tcp, udp } th dport >= ${FIRST_SOURCE_PORT}`
 
   return `table ${getNftFamily(family)} instruments {
     counter redispatched {}
     counter forwarded {}
-    chain input { type filter hook input priority raw; ${hasFlowPort('dport')} drop; }
+    chain input { type filter hook input priority raw; ${isReply} drop; }
     chain output {
       type filter hook output priority raw;
-      ${hasFlowPort('dport')} drop
-      ct state untracked ${hasFlowPort('sport')} oif lo counter name redispatched
-      ct state untracked ${hasFlowPort('sport')} oif != lo counter name forwarded
+      ${isReply} drop
+      ct state untracked ${isFromFlow} oif lo counter name redispatched
+      ct state untracked ${isFromFlow} oif != lo counter name forwarded
     }
   }`
 }
