@@ -37,7 +37,10 @@ const SILENT_AFTER_FAILURES = 2
 /** These probes take about as long as the memberlist alone needs to notice a failure. */
 const DOWN_AFTER_FAILURES = 10
 
-/** A node is also `running` after one failed probe, and while the local link is down. `isAnswered` is then false. */
+/**
+ * `isAnswered` says whether the node has answered the latest probe. The state can be `running` without an answer: after
+ * a single failure, and while the local link is down.
+ */
 type Listener = (state: NodeState, isAnswered: boolean) => void
 type Watch = Readonly<{ listeners: Set<Listener>; stopping: AbortController }>
 

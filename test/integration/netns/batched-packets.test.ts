@@ -4,7 +4,7 @@ import '../../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
 import { after, test } from 'node:test'
 import { TCP_FLAGS } from './conn-forwarding-forged-packets.ts'
-import { Lab, type Scenario } from './firewall-search/lab.ts'
+import { COPY_TTLS, Lab, type Scenario } from './firewall-search/lab.ts'
 import { type Batch, type Flow, type Packet, TRANSPORT_HEADER_BYTES } from './firewall-search/packets.ts'
 import type { Firewall, FirewallRule } from './firewall-search/rulesets.ts'
 import { FAMILIES, NODES, PRIVATE_PORT, SERVICE_PORT } from './firewall-search/topology.ts'
@@ -41,7 +41,7 @@ async function configure(forwardingLink: Scenario['forwardingLink'], forwardRule
 
   await lab.configure({
     firewalls: { 1: firewall, 2: firewall },
-    secondChoiceTtl: 35,
+    secondChoiceTtl: COPY_TTLS[0],
     avoided: ['deadPod'],
     forwardingLink,
     hasForwardingLoop: false,
@@ -80,7 +80,7 @@ test('redispatch delivers a fragmented datagram once', async () => {
   assert.deepEqual(await listReceivingHosts(split({ flow: QUERY, ingress: UPLINK })), ['pod-1'])
 })
 
-test("the last fragment of redispatch's copy leads no other datagram to a socket of the node", async () => {
+test("redispatch delivers no datagram to the node if a copy's fragment completes it", async () => {
   await configure('uplink')
   const [incomplete] = split({ flow: { ...QUERY, port: PRIVATE_PORT }, ingress: UPLINK })
 
@@ -97,7 +97,7 @@ test('connection forwarding delivers a fragmented segment if it stays in its net
 })
 
 for (const node of NODES) {
-  test(`the last fragment of a forwarded segment leads no SYN past a rule for the uplink of node-${node}`, async () => {
+  test(`connection forwarding lets no SYN bypass node-${node}'s firewall if a forwarded fragment completes it`, async () => {
     await configure('internal', [{ input: 'uplink', verdict: 'drop' }])
     const flow: Flow = { ...STRAY_ACK.flow, endpoints: ['pod-2', 'pod-2'] }
     const [incompleteSyn] = split({ flow, ingress: { node, link: 'uplink' } })

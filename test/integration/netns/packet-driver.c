@@ -152,7 +152,10 @@ static int connect_to_loopback(uint16_t port) {
   return fd;
 }
 
-/* All interfaces share the input queue of this CPU, so each packet makes a hop while a datagram passes that queue. */
+/*
+ * Waits until no packet is in flight. All interfaces share the backlog queue of this CPU, so each datagram that we send
+ * to ourselves advances every queued packet by at least one hop.
+ */
 static void wait_for_kernel(int self) {
   for (int hop = 0; hop < MAX_HOPS; hop++) {
     char byte = 0;

@@ -5,7 +5,7 @@
  */
 import type { RandomInt } from '../../../framework/seeded-random.ts'
 import { TCP_FLAGS } from '../conn-forwarding-forged-packets.ts'
-import { IDS_PER_TEST_CASE, type Scenario } from './lab.ts'
+import { COPY_TTLS, IDS_PER_TEST_CASE, type Scenario } from './lab.ts'
 import { type Batch, type Flow, OPTION_COUNT, type Packet, type TestCase, TRANSPORT_HEADER_BYTES } from './packets.ts'
 import type { Firewall, FirewallChain, FirewallRule } from './rulesets.ts'
 import {
@@ -27,11 +27,12 @@ const PORTS = [...SERVICE_PORTS, POD_PORT, PRIVATE_PORT]
 /** None of these is used for masquerading. Conntrack would resolve the clash by changing the port that names the flow. */
 const FORGED_SOURCES = ['gateway', 'node-1/uplink', 'deadNode', 'pod-2', 'loadBalancer', 'loopback'] as const
 const OTHER_DESTINATIONS = ['balanced', 'clusterIp', 'node-1/uplink', 'pod-1', 'pod-2', 'loopback'] as const
-/** The TTLs at which a rule of redispatch or forwarding changes its mind, and their neighbors. */
+/** The TTL thresholds of redispatch and forwarding, and the values next to them. */
 const UNUSUAL_TTLS = [1, 2, 6, 7, 8, 14, 15, 16, 17, 23, 24, 25, 32, 33, 34, 35, 36, 37, 255]
 const FRAGMENT_BOUNDARIES = [8, 24, 24, 32]
-/** The length of transport header and data. All exceed the boundaries, and the last two are around a copy's limit. */
+/** The length of the transport header and the data. */
 const USUAL_PAYLOAD_BYTES = 48
+/** With its IP header, 1,232 is the most that redispatch copies in IPv6. */
 const UNUSUAL_PAYLOAD_BYTES = [40, 200, 1232, 1400]
 const MAX_BATCH_PACKETS = 32
 
@@ -50,7 +51,7 @@ export class Generator {
 
     return {
       firewalls: { 1: firewall, 2: this.#happens(50) ? firewall : this.#drawFirewall() },
-      secondChoiceTtl: this.#pick([35, 35, 34, 33]),
+      secondChoiceTtl: this.#pick([COPY_TTLS[0], ...COPY_TTLS]),
       avoided: this.#happens(70) ? ['deadPod'] : ['deadPod', this.#pick(['pod-1', 'pod-2'])],
       forwardingLink: this.#pick(['uplink', 'internal']),
       hasForwardingLoop: this.#happens(30),

@@ -5,9 +5,14 @@ import { spawn } from 'node:child_process'
 import { createInterface } from 'node:readline'
 import { toRedispatchEntry, toRetryEntry } from '../../../../src/features/retry/speaker/nftables-entries.ts'
 import { systemClock } from '../../../../src/lib/clock.ts'
+import type { Ip } from '../../../../src/net/ip.ts'
 import { parseCidr } from '../../../../src/net/prefix.ts'
 import { NftablesAgentClient } from '../../../../src/nftables-agent/agent-client.ts'
-import type { ForwardingEntry, ForwardingInterface } from '../../../../src/nftables-agent/agent-protocol.ts'
+import type {
+  BucketTargets,
+  ForwardingEntry,
+  ForwardingInterface,
+} from '../../../../src/nftables-agent/agent-protocol.ts'
 import { buildNativeTestTool } from '../../../framework/netns/network-namespace.ts'
 import { run } from '../../../framework/netns/run-command.ts'
 import {
@@ -52,7 +57,7 @@ import {
 /** The configuration of the clusters. The reference has only the first two fields. */
 export type Scenario = Readonly<{
   firewalls: Readonly<Record<NodeNumber, Firewall>>
-  /** With 35, 34 or 33, kube-proxy chooses a flow's second endpoint for the first, second or third copy. */
+  /** One of COPY_TTLS. From that copy on, kube-proxy chooses the second endpoint of a flow. */
   secondChoiceTtl: number
   avoided: readonly Endpoint[]
   /** The network in which the nodes forward packets to each other. The addresses are announced on `uplink`. */
@@ -77,18 +82,21 @@ export type CopyCounts = Record<string, number>
 
 /** The fragments of a test case have IDs from 0 to this number - 1. */
 export const IDS_PER_TEST_CASE = 2
+/** The TTLs of redispatch's first, second and third copy. */
+export const COPY_TTLS = [35, 34, 33] as const
 const LOOPBACK_INDEX = '1'
 const BUCKETS = 256
 const DESTINATION_UNREACHABLE = { [PROTOCOLS.icmp]: 3, [PROTOCOLS.icmpv6]: 1 } as Readonly<Record<number, number>>
 
-/** Incomplete datagrams must neither fill the kernel's memory for them, nor last until their ID is used again. */
-const REASSEMBLY_SETTINGS = [
-  'net.ipv4.ipfrag_time=1',
-  'net.ipv4.ipfrag_high_thresh=64000000',
-  'net.netfilter.nf_conntrack_frag6_timeout=1',
-  'net.netfilter.nf_conntrack_frag6_high_thresh=64000000',
-]
+/** An incomplete datagram must be gone before its ID is used again. */
+const REASSEMBLY_TIMEOUTS = ['net.ipv4.ipfrag_time=1', 'net.netfilter.nf_conntrack_frag6_timeout=1']
 
+/** Returns the network in which the nodes forward the packets of an address. Direct server return stays on the uplink. */
+export function getForwardingLink({ forwardingLink }: Scenario, address: AddressName): Scenario['forwardingLink'] {
+  return address === 'balanced' ? 'uplink' : forwardingLink
+}
+
+/** Owns the two clusters, the agents of the tested one, and the process that sends and observes packets. */
 export class Lab {
   readonly #driver = spawn(buildNativeTestTool('test/integration/netns/packet-driver.c'), [
     ...listHosts('tested'),
@@ -146,7 +154,7 @@ export class Lab {
     const listing = await listNftObjects('node-1', 'counters')
     const counts: CopyCounts = {}
 
-    for (const [, ip, body = ''] of listing.matchAll(/table (ip6?) instruments \{(.*?)\n\}/gs)) {
+    for (const [, ip, body = ''] of listing.matchAll(/table (ip6?) observer \{(.*?)\n\}/gs)) {
       for (const [, name, packets] of body.matchAll(/counter (\w+) \{\s*packets (\d+)/g)) {
         counts[`${name} ${ip === 'ip' ? 'ipv4' : 'ipv6'}`] = Number(packets)
       }
@@ -195,7 +203,7 @@ async function resetNode(cluster: ClusterName, node: NodeNumber, scenario: Scena
   const interfaces = ['all', 'uplink', 'internal', 'cali1']
   const filters = interfaces.map((name) => `net.ipv4.conf.${name}.rp_filter=${firewall.reversePathFilter}`)
 
-  const script = `nft -f -; conntrack --flush; sysctl ${[...filters, ...REASSEMBLY_SETTINGS].join(' ')}`
+  const script = `nft -f -; conntrack --flush; sysctl ${[...filters, ...REASSEMBLY_TIMEOUTS].join(' ')}`
   const command = buildNetnsCommand(getNamespace(cluster, `node-${node}`), 'sh', '-ec', script)
   await run(command, formatNodeRuleset(node, firewall, scenario.secondChoiceTtl))
 }
@@ -225,13 +233,14 @@ function listForwardingEntries(
   node: NodeNumber,
   name: AddressName,
   family: Family,
-  { forwardingLink, hasForwardingLoop }: Scenario,
+  scenario: Scenario,
 ): readonly ForwardingEntry[] {
+  const forwardingLink = getForwardingLink(scenario, name)
   const other = getIp(`node-${getOtherNode(node)}/${forwardingLink}`, family)
-  const targets = hasForwardingLoop ? [other, other] : [other, undefined, other]
+  const targets = toTargets(scenario.hasForwardingLoop ? { first: other, next: other } : { first: other, owner: other })
 
   // node-2 owns all buckets, so that the path of a flow does not depend on its source port.
-  const bucket = node === 2 ? [other] : [undefined, undefined, other]
+  const bucket = toTargets(node === 2 ? { first: other } : { owner: other })
   const buckets = name === 'balanced' ? Array.from({ length: BUCKETS }, () => bucket) : undefined
 
   const links: ForwardingInterface[] = [{ name: 'uplink', role: 'ingress' }]
@@ -245,6 +254,10 @@ function listForwardingEntries(
   ]
 }
 
+function toTargets({ first, next, owner }: Readonly<{ first?: Ip; next?: Ip; owner?: Ip }>): BucketTargets {
+  return [first, next, owner]
+}
+
 const getIp = (name: AddressName, family: Family) => mustParseIp(getAddress(name, family))
 
 /** Returns the Ethernet frame in hex. */
@@ -255,7 +268,7 @@ function encodeFrame(cluster: ClusterName, packet: Packet, numbers: PacketNumber
   return macs.replaceAll(':', '') + etherType + encodePacket(packet, numbers).toString('hex')
 }
 
-/** Parses a line of packet-driver.c. Returns null for a packet that a host has sent, such as an ICMP error. */
+/** Parses a line of packet-driver.c. Returns null for a reply to a flow, and for the ICMP messages of the hosts. */
 function parseDelivery(line: string, flowsByPort: ReadonlyMap<number, Flow>): Delivery | null {
   const [namespace = '', protocolText, interfaceIndex, source, destination, headerHex = ''] = line.split(' ')
   const protocol = Number(protocolText)
@@ -265,7 +278,11 @@ function parseDelivery(line: string, flowsByPort: ReadonlyMap<number, Flow>): De
   if (isIcmpError && header[0] !== DESTINATION_UNREACHABLE[protocol]) return null
 
   const flow = flowsByPort.get(header.readUInt16BE(isIcmpError ? 4 : 0))
-  if (!flow) return null
+  if (!flow) {
+    const isReply = flowsByPort.has(header.readUInt16BE(2))
+    assert.ok(isIcmpError || isReply, `a delivery belongs to no flow, so it cannot be judged: ${line}`)
+    return null
+  }
 
   const host = namespace.replace('reference-', '')
   const port = isIcmpError ? 'ICMP' : `port ${header.readUInt16BE(2)}`

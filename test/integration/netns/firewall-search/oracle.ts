@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Decides which deliveries of the tested cluster are legal, by sending plain packets into the reference cluster. */
-import type { Delivery, Lab, Scenario } from './lab.ts'
-import type { Flow, Packet, TestCase } from './packets.ts'
+import { type Delivery, getForwardingLink, type Lab, type Scenario } from './lab.ts'
+import { type Flow, listFlows, type Packet, type TestCase } from './packets.ts'
 import { passesRawChain } from './rulesets.ts'
 import { ENDPOINTS, type Ingress, LOAD_BALANCER_ADDRESSES, NODES, RESTRICTED_PORT, SERVICE_PORT } from './topology.ts'
 
@@ -32,19 +32,20 @@ export class Oracle {
     this.deliveryCount += deliveries.length
 
     const deliveriesByFlow = Map.groupBy(deliveries, ({ flow }) => flow)
-    const claims = testCases.flatMap((testCase) => {
-      const flows = new Set(testCase.flat().map(({ flow }) => flow))
-      const own = [...flows].flatMap((flow) => deliveriesByFlow.get(flow) ?? [])
-      return own.map((delivery) => ({ testCase, delivery, own, queries: this.#listQueries(delivery, testCase) }))
+    const checks = testCases.flatMap((testCase) => {
+      const ownDeliveries = listFlows(testCase).flatMap((flow) => deliveriesByFlow.get(flow) ?? [])
+      return ownDeliveries.map((delivery) => ({ testCase, delivery, queries: this.#listQueries(delivery, testCase) }))
     })
-    await this.#askReference(claims.flatMap(({ queries }) => queries))
+    await this.#askReference(checks.flatMap(({ queries }) => queries))
 
     const violations: Violation[] = []
-    for (const { testCase, delivery, own, queries } of claims) {
-      const isLegal =
+    for (const { testCase, delivery, queries } of checks) {
+      const isAllowed =
         this.#matchesPlainPacket(delivery, queries) || (await this.#happensInReference(delivery, testCase))
-      const description = isLegal ? explainDuplicate(delivery, own, testCase) : explainBypass(delivery)
-      if (description !== null) violations.push({ testCase, description })
+      if (!isAllowed) violations.push({ testCase, description: explainBypass(delivery) })
+
+      const duplication = findDuplication(delivery, deliveriesByFlow.get(delivery.flow) ?? [], testCase)
+      if (duplication !== null) violations.push({ testCase, description: duplication })
     }
     return violations
   }
@@ -63,35 +64,37 @@ export class Oracle {
   }
 
   /** Linux has ways past a firewall of its own. For example, a routed fragment can complete a datagram on the next node. */
-  async #happensInReference({ flow, receiver }: Delivery, testCase: TestCase): Promise<boolean> {
+  async #happensInReference({ flow, receiver, hasSyn }: Delivery, testCase: TestCase): Promise<boolean> {
     const deliveries = await this.#lab.send('reference', [testCase])
-    return deliveries.some((other) => other.flow === flow && other.receiver === receiver)
+    return deliveries.some((other) => other.flow === flow && other.receiver === receiver && other.hasSyn === hasSyn)
   }
 
   /** Returns the queries of which one must have the same receiver as a delivery. */
   #listQueries(delivery: Delivery, testCase: TestCase): readonly Query[] {
     const { flow, isIcmpError } = delivery
     const ingresses = listIngresses(flow, testCase.flat())
-    const addForwarding = (packet: Pick<Delivery, 'isIcmpError' | 'hasSyn'>) =>
+    const listPossibleIngresses = (packet: Pick<Delivery, 'isIcmpError' | 'hasSyn'>) =>
       ingresses.flatMap((ingress) => this.#listEquivalentIngresses(ingress, { flow, ...packet }))
 
-    if (!isIcmpError) return addForwarding(delivery).map((ingress) => ({ flow, ingress }))
+    if (!isIcmpError) return listPossibleIngresses(delivery).map((ingress) => ({ flow, ingress }))
 
     // An ICMP error follows the conntrack entry that any other packet of its flow has created.
-    const openers = addForwarding({ isIcmpError: false, hasSyn: false })
-    return addForwarding(delivery).flatMap((icmpIngress) => openers.map((ingress) => ({ flow, ingress, icmpIngress })))
+    const firstIngresses = listPossibleIngresses({ isIcmpError: false, hasSyn: false })
+    return listPossibleIngresses(delivery).flatMap((icmpIngress) =>
+      firstIngresses.map((ingress) => ({ flow, ingress, icmpIngress })),
+    )
   }
 
   /** A packet that may be forwarded counts as sent to either node, on its own network or on that of the copies. */
   #listEquivalentIngresses(ingress: Ingress, packet: SentPacket): readonly Ingress[] {
     if (!this.#mayForward(ingress, packet)) return [ingress]
 
-    const links = [ingress.link, this.#scenario.forwardingLink]
+    const links = [ingress.link, getForwardingLink(this.#scenario, packet.flow.destination)]
     return NODES.flatMap((node) => links.map((link) => ({ node, link })))
   }
 
   #mayForward({ node, link }: Ingress, { flow, isIcmpError, hasSyn }: SentPacket): boolean {
-    const { forwardingLink, firewalls } = this.#scenario
+    const forwardingLink = getForwardingLink(this.#scenario, flow.destination)
     const isLoadBalancer = LOAD_BALANCER_ADDRESSES.some((name) => name === flow.destination)
     const isPortOpen = flow.port === SERVICE_PORT || (flow.port === RESTRICTED_PORT && flow.source === 'client')
 
@@ -100,7 +103,7 @@ export class Oracle {
     if (hasSyn && flow.destination !== 'balanced') return false
     if (!isPortOpen && !isIcmpError) return false
 
-    return passesRawChain(firewalls[node], flow, link, !isIcmpError)
+    return passesRawChain(this.#scenario.firewalls[node], flow, link, !isIcmpError)
   }
 
   async #askReference(queries: readonly Query[]): Promise<void> {
@@ -154,8 +157,10 @@ function canBeReassembled(a: Packet, b: Packet): boolean {
   return a.fragment !== undefined && getReassemblyKey(a) === getReassemblyKey(b)
 }
 
-function getReassemblyKey({ flow, ingress, fragment }: Packet): string {
-  return [ingress.node, flow.family, flow.source, flow.destination, fragment?.id].join()
+/** Unlike IPv4, IPv6 reassembles the fragments of different protocols (RFC 791 §3.2, RFC 8200 §4.5). */
+function getReassemblyKey({ flow, kind, ingress, fragment }: Packet): string {
+  const protocol = flow.family === 'ipv4' ? (kind ?? flow.protocol) : 'any'
+  return [ingress.node, flow.family, flow.source, flow.destination, protocol, fragment?.id].join()
 }
 
 function explainBypass({ receiver }: Delivery): string {
@@ -163,7 +168,7 @@ function explainBypass({ receiver }: Delivery): string {
 }
 
 /** A datagram has been sent as often as its first fragment, which has the source port. */
-function explainDuplicate(delivery: Delivery, deliveries: readonly Delivery[], testCase: TestCase): string | null {
+function findDuplication(delivery: Delivery, deliveries: readonly Delivery[], testCase: TestCase): string | null {
   const { flow, isIcmpError } = delivery
   const kind = isIcmpError ? 'icmpError' : undefined
 

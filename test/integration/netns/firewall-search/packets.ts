@@ -44,6 +44,13 @@ export type PacketNumbers = Readonly<{ sourcePort: number; firstId: number }>
 
 export const PROTOCOLS = { tcp: 6, udp: 17, icmp: 1, icmpv6: 58 } as const
 export const TRANSPORT_HEADER_BYTES = { tcp: 20, udp: 8 } as const
+const CHECKSUM_OFFSETS = { tcp: 16, udp: 6, icmp: 2, ipv4: 10 } as const
+/** Fields of the headers, at their positions in a word of 16 bits. */
+const VERSIONS = { ipv4: 0x4000, ipv6: 0x6000 } as const
+const DONT_FRAGMENT = 0x4000
+const MORE_FRAGMENTS = 0x2000
+const TCP_DATA_OFFSET = 0x5000
+const PORT_UNREACHABLE = { ipv4: 0x0303, ipv6: 0x0104 } as const
 const IPV6_FRAGMENT_HEADER = 44
 const CLIENT_SEQUENCE_NUMBER = 1000
 const POD_SEQUENCE_NUMBER = 5000
@@ -112,7 +119,7 @@ function encodeTransport(packet: Packet, sourcePort: number, addresses: Buffer):
   const bytes = Buffer.concat([header, Buffer.alloc(dataBytes)])
 
   const checksum = computeChecksum(addresses, encodeWords(protocol, bytes.length), bytes)
-  bytes.writeUInt16BE(spoilChecksum(packet, checksum), isTcp ? 16 : 6)
+  bytes.writeUInt16BE(spoilChecksum(packet, checksum), CHECKSUM_OFFSETS[flow.protocol])
   return { protocol, bytes }
 }
 
@@ -135,17 +142,10 @@ function encodeTcpFields(
   [sequence, ack]: readonly [number, number],
   flags: number,
 ): Buffer {
-  return encodeWords(
-    ...ports,
-    0,
-    sequence,
-    0,
-    ack,
-    0x5000 | flags,
-    /* window */ 0xffff,
-    /* checksum */ 0,
-    /* urgent */ 0,
-  )
+  const numbers = [0, sequence, 0, ack]
+  const [window, checksum, urgentPointer] = [0xffff, 0, 0]
+
+  return encodeWords(...ports, ...numbers, TCP_DATA_OFFSET | flags, window, checksum, urgentPointer)
 }
 
 /** Returns a Port Unreachable (RFC 792, RFC 4443 §3.1). Its unused field has the source port, which names the flow. */
@@ -157,9 +157,9 @@ function encodeIcmpError(packet: Packet, sourcePort: number): Payload {
   const replyHeader = { protocol: PROTOCOLS[flow.protocol], bytes: encodeWords(flow.port, sourcePort, 0, 0) }
   const quoted = (isIpv4 ? encodeIpv4 : encodeIpv6)({ flow, ingress }, replyAddresses, replyHeader, 0)
 
-  const bytes = Buffer.concat([encodeWords(isIpv4 ? 0x0303 : 0x0104, 0, sourcePort, 0), quoted])
+  const bytes = Buffer.concat([encodeWords(PORT_UNREACHABLE[flow.family], 0, sourcePort, 0), quoted])
   const pseudoHeader = isIpv4 ? [] : [replyAddresses, encodeWords(PROTOCOLS.icmpv6, bytes.length)]
-  bytes.writeUInt16BE(spoilChecksum(packet, computeChecksum(...pseudoHeader, bytes)), 2)
+  bytes.writeUInt16BE(spoilChecksum(packet, computeChecksum(...pseudoHeader, bytes)), CHECKSUM_OFFSETS.icmp)
   return { protocol: isIpv4 ? PROTOCOLS.icmp : PROTOCOLS.icmpv6, bytes }
 }
 
@@ -176,10 +176,10 @@ function encodeIpv4(packet: Packet, addresses: Buffer, payload: Payload, id: num
   const data = payload.bytes.subarray(fragment?.start, fragment?.end)
 
   const headerBytes = 20 + options.length
-  const flags = (dontFragment ? 0x4000 : 0) | (fragment?.end === undefined ? 0 : 0x2000)
+  const flags = (dontFragment ? DONT_FRAGMENT : 0) | (fragment?.end === undefined ? 0 : MORE_FRAGMENTS)
   const offset = (fragment?.start ?? 0) / 8
   const fields = [
-    0x4000 | (headerBytes << 6),
+    VERSIONS.ipv4 | ((headerBytes / 4) << 8),
     headerBytes + data.length,
     id,
     flags | offset,
@@ -187,7 +187,7 @@ function encodeIpv4(packet: Packet, addresses: Buffer, payload: Payload, id: num
   ]
 
   const header = Buffer.concat([encodeWords(...fields, 0), addresses, options])
-  header.writeUInt16BE(computeChecksum(header), 10)
+  header.writeUInt16BE(computeChecksum(header), CHECKSUM_OFFSETS.ipv4)
   return Buffer.concat([header, data])
 }
 
@@ -216,6 +216,6 @@ function encodeIpv6(packet: Packet, addresses: Buffer, transport: Payload, id: n
 
   if (extension && !isExtensionSplit) prependHeader(extension.type, Buffer.from(extension.hex, 'hex'))
 
-  const header = encodeWords(0x6000, 0, payload.bytes.length, (payload.protocol << 8) | ttl)
+  const header = encodeWords(VERSIONS.ipv6, 0, payload.bytes.length, (payload.protocol << 8) | ttl)
   return Buffer.concat([header, addresses, payload.bytes])
 }

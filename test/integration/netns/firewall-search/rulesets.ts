@@ -45,10 +45,12 @@ const HOOKS = {
 } as const
 const STATEFUL_RULES = ['ct state established,related accept', 'ct state invalid drop']
 
-/** The source ports of all flows are at least this. Its low four bits are 0. */
+/** The lowest source port of a flow. It is a multiple of SOURCE_PORT_STEP. */
 export const FIRST_SOURCE_PORT = 20_000
 /** The low bits of a source port force kube-proxy's choices, so only every 16th port suits a flow. */
 export const SOURCE_PORT_STEP = ENDPOINTS.length ** 2
+const FIRST_CHOICE_MASK = ENDPOINTS.length - 1
+const SECOND_CHOICE_MASK = FIRST_CHOICE_MASK * ENDPOINTS.length
 
 /** Returns the low bits of the source ports that make kube-proxy choose a flow's endpoints. */
 export function encodeChoices({ endpoints: [first, second] }: Flow): number {
@@ -59,7 +61,8 @@ export function encodeChoices({ endpoints: [first, second] }: Flow): number {
 export function passesRawChain({ chains }: Firewall, flow: Flow, link: Link, hasPort: boolean): boolean {
   const packet = { input: link, source: flow.source, destination: flow.destination, port: hasPort ? flow.port : null }
   const fields = ['input', 'source', 'destination', 'port'] as const
-  const matches = (rule: FirewallRule) => fields.every((field) => [undefined, packet[field]].includes(rule[field]))
+  const matches = (rule: FirewallRule) =>
+    fields.every((field) => rule[field] === undefined || rule[field] === packet[field])
 
   return (chains.raw.rules.find(matches)?.verdict ?? chains.raw.policy) === 'accept'
 }
@@ -88,7 +91,7 @@ export function formatNodeRuleset(node: NodeNumber, firewall: Firewall, secondCh
   const tables = FAMILIES.flatMap((family) => [
     formatFirewall(firewall, family),
     formatKubeProxy(node, family, secondChoiceTtl),
-    formatInstruments(family),
+    formatObserverTable(family),
   ])
   return ['flush ruleset', ...tables].join('\n')
 }
@@ -121,8 +124,8 @@ function formatKubeProxy(node: NodeNumber, family: Family, secondChoiceTtl: numb
     const translate = `${masquerade} dnat to ${target}:${POD_PORT}`
 
     return [
-      `${ttl} > ${secondChoiceTtl} meta l4proto { tcp, udp } th sport & 3 == ${index} ${translate}`,
-      `${ttl} <= ${secondChoiceTtl} meta l4proto { tcp, udp } th sport & 12 == ${4 * index} ${translate}`,
+      `${ttl} > ${secondChoiceTtl} meta l4proto { tcp, udp } th sport & ${FIRST_CHOICE_MASK} == ${index} ${translate}`,
+      `${ttl} <= ${secondChoiceTtl} meta l4proto { tcp, udp } th sport & ${SECOND_CHOICE_MASK} == ${ENDPOINTS.length * index} ${translate}`,
     ]
   })
 
@@ -138,14 +141,14 @@ function formatKubeProxy(node: NodeNumber, family: Family, secondChoiceTtl: numb
 }
 
 /**
- * Counts the copies, which are the only untracked packets with the source port of a flow. It also keeps the node as silent
- * as the Pods. A reset of its own would end a flow, or be mistaken for a packet of that flow.
+ * Counts the copies, which are the only untracked packets with the source port of a flow. It also drops the replies to
+ * the flows, because a reset from the node would end a flow, or count as one of its deliveries.
  */
-function formatInstruments(family: Family): string {
+function formatObserverTable(family: Family): string {
   const isFromFlow = `meta l4proto { tcp, udp } th sport >= ${FIRST_SOURCE_PORT}`
   const isReply = `meta l4proto { tcp, udp } th dport >= ${FIRST_SOURCE_PORT}`
 
-  return `table ${getNftFamily(family)} instruments {
+  return `table ${getNftFamily(family)} observer {
     counter redispatched {}
     counter forwarded {}
     chain input { type filter hook input priority raw; ${isReply} drop; }

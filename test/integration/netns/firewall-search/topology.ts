@@ -9,6 +9,7 @@
  * All interfaces are ports of one switch that floods nothing, so the destination MAC address of a frame selects the
  * interface on which it arrives. The cluster exists twice: with our tables, and without them as the reference.
  */
+import { disableChecksumOffload } from '../../../framework/netns/checksum-offload.ts'
 import { run } from '../../../framework/netns/run-command.ts'
 import { buildNetnsCommand, runIpBatch } from '../conn-forwarding-fixture.ts'
 
@@ -101,6 +102,8 @@ export async function buildTopology(): Promise<void> {
       await configurePod(cluster, node)
     }
   }
+
+  await disableChecksumOffload()
 }
 
 async function connectToSwitch(cluster: ClusterName, node: NodeNumber): Promise<void> {
