@@ -3,6 +3,7 @@
 import '../../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
 import { after, test } from 'node:test'
+import { applyNftScript, runIpBatch } from './conn-forwarding-fixture.ts'
 import { TCP_FLAGS } from './conn-forwarding-forged-packets.ts'
 import { COPY_TTLS, Lab, type Scenario } from './firewall-search/lab.ts'
 import { type Batch, type Flow, type Packet, TRANSPORT_HEADER_BYTES } from './firewall-search/packets.ts'
@@ -82,6 +83,21 @@ test('redispatch delivers a fragmented datagram once', async () => {
 
 test("redispatch delivers no datagram to the node if a copy's fragment completes it", async () => {
   await configure('uplink')
+  const [incomplete] = split({ flow: { ...QUERY, port: PRIVATE_PORT }, ingress: UPLINK })
+
+  const hosts = await listReceivingHosts([...split({ flow: QUERY, ingress: UPLINK }), incomplete])
+
+  assert.deepEqual(hosts, [])
+})
+
+test('redispatch delivers no such datagram either if a transparent proxy gives the copy a local route', async (t) => {
+  await configure('uplink')
+  await applyNftScript(
+    'node-1',
+    'table ip interception { chain output { type route hook output priority 0; meta mark set 1; }; }',
+  )
+  await runIpBatch('node-1', ['rule add fwmark 1 table 100', 'route add local default dev lo table 100'])
+  t.after(() => runIpBatch('node-1', ['rule del fwmark 1 table 100']))
   const [incomplete] = split({ flow: { ...QUERY, port: PRIVATE_PORT }, ingress: UPLINK })
 
   const hosts = await listReceivingHosts([...split({ flow: QUERY, ingress: UPLINK }), incomplete])
