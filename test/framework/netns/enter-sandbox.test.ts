@@ -6,6 +6,7 @@ import { existsSync, readlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { createScratchDirectory } from '../apiserver/scratch-directory.ts'
+import { buildUptimeCommand } from './network-namespace.ts'
 import { waitUntil } from './poll.ts'
 
 // With NODE_TEST_CONTEXT, the inner run would report in Node's internal format.
@@ -49,6 +50,17 @@ test("a test file's fixture is evaluated only in another network namespace", () 
   const { stderr } = runNode(writeTestFile('', fixture))
   assert.match(stderr, /^net:\[\d+\]\n$/)
   assert.notEqual(stderr.trim(), readlinkSync('/proc/self/ns/net'))
+})
+
+test('a sandbox has an uptime of over a day on a machine that has just booted', () => {
+  const printUptime = "import { uptime } from 'node:os'; console.error(uptime())"
+  const command = [...buildUptimeCommand(0), 'sh', '-c', 'cat /proc/uptime >&2; exec "$@"', 'sh', process.execPath]
+
+  const { stderr } = spawnSync('env', [...command, writeTestFile('', printUptime)], { env, encoding: 'utf8' })
+
+  const [machineSeconds, sandboxSeconds] = stderr.split('\n').map((line) => Number.parseFloat(line))
+  assert.ok(Number(machineSeconds) < 60, stderr)
+  assert.ok(Number(sandboxSeconds) > 86_400, stderr)
 })
 
 test('a test file fails if it would lose the cases after a top-level await', () => {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Runs a script in new network, mount and PID namespaces, plus a user namespace when not running as root.
+ * Runs a script in new network, mount, PID and time namespaces, plus a user namespace when not running as root.
  *
  * The kernel does the cleanup. PID 1 of the sandbox is a shell that waits for the script: when it exits for any reason,
  * the kernel kills all other processes there, which releases the network namespaces, links, rules and mounts.
@@ -20,6 +20,11 @@ export type SandboxError = OperationalError<{ code: 'toolMissing' | 'noNamespace
 /** Maps each required command to its Debian package. */
 const TOOLS = { ip: 'iproute2', nft: 'nftables', unshare: 'util-linux', setpriv: 'util-linux', mount: 'mount' }
 const DIRECTORY_ENV = 'METALLB_LAB_DIRECTORY'
+/**
+ * Adds a day to the machine's uptime. A speaker lets the other nodes announce first if its kernel has just booted, and no
+ * test may depend on when the machine booted.
+ */
+const LONG_UPTIME_FLAGS = ['--time', '--boottime=86400']
 const STOP_SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const
 /**
  * PID 1 of the sandbox. `ip netns` stores namespace names in /run. The shell does not `exec` the script, because PID 1
@@ -116,7 +121,16 @@ function isInstalled(tool: string): boolean {
  */
 async function detectUnshareFlags(): Promise<readonly string[]> {
   for (const users of [[], ['--user', '--map-root-user']]) {
-    const flags = [...users, '--mount', '--net', '--pid', '--fork', '--kill-child', '--mount-proc']
+    const flags = [
+      ...users,
+      '--mount',
+      '--net',
+      '--pid',
+      ...LONG_UPTIME_FLAGS,
+      '--fork',
+      '--kill-child',
+      '--mount-proc',
+    ]
     const works = await run(['unshare', ...flags, 'true']).then(
       () => true,
       () => false,
@@ -129,4 +143,5 @@ async function detectUnshareFlags(): Promise<readonly string[]> {
 const NO_NAMESPACES =
   'Cannot create namespaces on this machine. Run as root (in a container, with ' +
   'CAP_SYS_ADMIN: docker run --privileged), or allow unprivileged user namespaces: sysctl -w kernel.unprivileged_userns_clone=1 ' +
-  '(Debian) or sysctl -w kernel.apparmor_restrict_unprivileged_userns=0 (Ubuntu).'
+  '(Debian) or sysctl -w kernel.apparmor_restrict_unprivileged_userns=0 (Ubuntu). ' +
+  'The time namespace also needs a kernel with CONFIG_TIME_NS, and util-linux 2.36 or newer.'
