@@ -82,6 +82,7 @@ bench-cluster: packages-integration native ## Measure up to 10,000 Services with
 bench-failover: packages-integration native image ## Measure what a client sees during failures (needs root)
 	@tools/third-party/build-kubernetes node >/dev/null
 	@tools/third-party/build-helm >/dev/null
+	@tools/test/build-test-programs
 	@node test/bench/client-failover/run.ts $(BENCH)
 
 bench-fleet: packages-integration native ## Measure what a client sees when one of two clusters fails

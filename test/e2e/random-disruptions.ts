@@ -6,7 +6,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { getNestedList, getNestedString } from '../../src/lib/unstructured.ts'
 import { getNestedField } from '../framework/apiserver/nested-field.ts'
-import type { ClusterNode } from '../framework/cluster/cluster-node.ts'
+import { type ClusterNode, LATE_BOOT_UPTIME_SECONDS } from '../framework/cluster/cluster-node.ts'
 import type { E2eCluster } from '../framework/cluster/e2e-cluster.ts'
 import { isPodReady, METALLB_NAMESPACE_ARGS, runKubectl, waitForSpeakerPod } from '../framework/cluster/e2e-fixture.ts'
 import { listCgroupPids } from '../framework/cluster/host-isolation.ts'
@@ -62,6 +62,9 @@ export class RandomDisruptionRunner {
     if (this.#drained) await this.#drain()
     if (this.#unrouted !== null) await this.#reroute()
     await this.#recovery
+
+    // The node takes its addresses back in this time. Until its end, a rollout would also withdraw the node's routes.
+    await this.#outage?.node.waitUntilBootIsPast()
   }
 
   /** Name of the node that lost power. */
@@ -142,7 +145,7 @@ export class RandomDisruptionRunner {
     await this.#fixture.sendCommand({ type: 'forget', node: node.name })
     await sleep(POWER_OFF_MS)
     this.#log(`${node.name} boots`)
-    await node.powerOn()
+    await node.powerOn({ uptimeSeconds: LATE_BOOT_UPTIME_SECONDS })
     await this.#waitForSpeakerRestart(node, before)
   }
 

@@ -146,8 +146,6 @@ async function configureGateway(): Promise<void> {
   const settings = ['ip_forward=1', 'conf.all.send_redirects=0', 'conf.switch.send_redirects=0']
   await run(['sysctl', '-w', ...settings.map((setting) => `net.ipv4.${setting}`), ...formatEcmpHashSysctls('ipv4')])
   runIp('address', 'add', `${CLIENT_GATEWAY}/24`, 'dev', 'switch')
-  // Like an uplink, it silently drops what a booting node sends to a cluster IP or to a former Pod.
-  runIp('rule', 'add', 'iif', 'switch', 'to', '10.0.0.0/8', 'blackhole')
 }
 
 function routeVia(routers: readonly BenchRouter[]): void {

@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Causes the events of the BGP benchmark while a client uses the Services. */
-import { globSync, rmSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { applyObjects } from '../../e2e/lifecycle/fixture.ts'
 import { runKubectl } from '../../framework/cluster/e2e-fixture.ts'
@@ -121,22 +120,11 @@ async function deleteEchoPod(cluster: BgpCluster): Promise<EventTimes> {
   return { startUnixMs: await runTimed(() => runKubectl(cluster, 'delete', 'pod', ...selectors)) }
 }
 
-/**
- * Also removes what only a simulated power-off leaves behind: the former Pods' interfaces, which would refuse
- * connections, and the speaker's checkpoint, which is in memory.
- */
-async function bootVictim({ victim }: BgpCluster): Promise<void> {
-  await victim.host.run(['sh', '-ec', 'cd /sys/class/net; for link in veth*; do ip link delete $link; done'])
-  const pattern = `${victim.config.directory}/kubelet/pods/*/volumes/kubernetes.io~empty-dir/run/*`
-  for (const file of globSync(pattern)) rmSync(file, { recursive: true })
-  await victim.powerOn()
-}
-
 /** Turns the victim on after `offMs`. */
 async function endOutage(cluster: BgpCluster, startUnixMs: number, offMs: number): Promise<EventTimes> {
   await sleep(offMs)
   const returnMs = Date.now() - startUnixMs
-  await bootVictim(cluster)
+  await cluster.victim.powerOn()
   // The Pods may only seem to be ready, until the kubelet reports their restart.
   await waitUntilHealthy(cluster)
   await sleep(MARGIN_MS)

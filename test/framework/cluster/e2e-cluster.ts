@@ -144,7 +144,10 @@ export function isNodeReady(node: unknown): boolean {
 /** Adds the control plane's address and Pod routes to the switch, in whose network namespace the control plane runs. */
 async function connectControlPlane(numbers: readonly number[]): Promise<void> {
   const routes = numbers.map((number) => `route add ${formatPodSubnet(number)} via ${formatNodeAddress(number)}`)
-  await run(['ip', '-batch', '-'], [`address add ${CONTROL_PLANE}/24 dev switch`, ...routes].join('\n'))
+  // Like an uplink, the nodes' gateway silently drops what a booting node sends to a cluster IP or to a Pod.
+  const dropRule = 'rule add iif switch to 10.0.0.0/8 blackhole'
+
+  await run(['ip', '-batch', '-'], [`address add ${CONTROL_PLANE}/24 dev switch`, ...routes, dropRule].join('\n'))
 }
 
 /** Gives the client and the nodes an IPv6 address, and the nodes routes to each other's Pods. */

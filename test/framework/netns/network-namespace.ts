@@ -29,9 +29,12 @@ export function buildUnshareCommand(command: readonly string[]): [string, string
   return ['unshare', [flags, '--kill-child', '--fork', ...command]]
 }
 
-/** Returns the prefix of a command that is to see this uptime when it starts, as are its children. It needs root. */
+let withUptimePath: string | undefined
+
+/** Returns a prefix that starts a command with this uptime, which its children inherit. It needs root. */
 export function buildUptimeCommand(uptimeSeconds: number): string[] {
-  return [buildNativeTestTool('test/framework/netns/with-uptime.c'), uptimeSeconds.toFixed(3)]
+  withUptimePath ??= buildNativeTestTool('test/framework/netns/with-uptime.c')
+  return [withUptimePath, uptimeSeconds.toFixed(3)]
 }
 
 /** Runs iproute2's `ip` in this process's network namespace. */
