@@ -20,7 +20,9 @@ const ROLLOUT = {
   queries: [QUERY],
 } as const
 const REBOOT = { event: 'reboot', outage: { node: 'dead', returnMs: 20_000 } }
-const POWER_LOSS = { ...REBOOT, event: 'power-loss' }
+const RETURN_CONNECTION: ConnectionRecord = { ...HELD, openedMs: 20_000 }
+const RETURN_QUERY: QueryRecord = { ...QUERY, sentMs: 20_000 }
+const POWER_LOSS = { ...REBOOT, event: 'power-loss', queries: [QUERY, RETURN_QUERY] }
 const GRACEFUL_KILL = { variant: 'no-agent', event: 'graceful-kill', routeChangesMs: [] } as const
 const OPEN_AT_START: ConnectionRecord = { ...HELD, openedMs: -1000 }
 
@@ -30,7 +32,20 @@ function buildBroken(atMs: number, path = LIVE_PATH, kind: 'reset' | 'hung' = 'r
   return { ...HELD, path, closedMs: atMs, broken: { kind, atMs } }
 }
 
-const buildLost = (...timesMs: number[]) => [HELD, ...timesMs.map((atMs) => buildBroken(atMs, DEAD_PATH))]
+const buildLost = (...timesMs: number[]) => [
+  HELD,
+  RETURN_CONNECTION,
+  ...timesMs.map((atMs) => buildBroken(atMs, DEAD_PATH)),
+]
+
+/** Returns a power loss in which one of `count` connections and queries fails, at the end of the minute after the boot. */
+function buildReturn(count: number): Pick<BgpEventResult, 'event' | 'outage' | 'connections' | 'queries'> {
+  return {
+    ...POWER_LOSS,
+    connections: [...buildLost(2000), ...repeat(count - 2, RETURN_CONNECTION), { ...FAILED, openedMs: 79_999 }],
+    queries: [QUERY, ...repeat(count - 1, RETURN_QUERY), { ...QUERY, sentMs: 79_999, latenciesMs: [] }],
+  }
+}
 
 /** `exceeded` lists the figures of the series `local`. */
 const CASES: readonly (Partial<BgpEventResult> & { name: string; variant?: Variant; exceeded?: string[] })[] = [
@@ -97,8 +112,24 @@ const CASES: readonly (Partial<BgpEventResult> & { name: string; variant?: Varia
   { name: 'accepts timely resets after a power loss', ...POWER_LOSS, connections: buildLost(2000, 3000, 5000) },
   ...[
     { name: 'rejects late resets after a power loss', connections: buildLost(2000, 3001, 5001) },
-    { name: 'rejects a power loss that hit no connection' },
+    { name: 'rejects a power loss that hit no connection', connections: buildLost() },
   ].map((one) => ({ ...one, ...POWER_LOSS, exceeded: ['median time to the reset', 'longest time to the reset'] })),
+  ...(['defaults', 'no-agent'] as const).flatMap((variant) => [
+    { name: `accepts 1 % of failures after the return with the variant ${variant}`, ...buildReturn(100), variant },
+    {
+      name: `rejects more failures after the return with the variant ${variant}`,
+      ...buildReturn(99),
+      variant,
+      exceeded: ['slow or failed after the return', 'lost UDP queries after the return'],
+    },
+  ]),
+  { name: 'only reports the failures after a short reboot', ...buildReturn(2), event: 'reboot' },
+  {
+    name: 'accepts a reset after the return without the agent',
+    ...POWER_LOSS,
+    variant: 'no-agent',
+    connections: [RETURN_CONNECTION, buildBroken(26_000)],
+  },
 ]
 
 for (const { name, exceeded = [], ...input } of CASES) {

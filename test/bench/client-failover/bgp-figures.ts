@@ -13,8 +13,10 @@ import {
   buildDuplicatesFigure,
   buildLostQueriesFigure,
   buildSlowOrFailedFigure,
+  getReturnLimits,
   hasClusterPolicy,
   MAX_OUTAGE_AFFECTED_PERCENT,
+  markAsReturn,
 } from './outage-figures.ts'
 import type { QueryRecord } from './queries.ts'
 
@@ -45,6 +47,10 @@ const MAX_ROUTER_RECOVERY_MS = 8000
 
 /** Returns the figures of one event, with the bounds for the chart's defaults. */
 export function buildBgpFigures(result: BgpEventResult): Measurement[] {
+  return [...buildEventFigures(result), ...buildForEachSeries(result, buildReturnFigures)]
+}
+
+function buildEventFigures(result: BgpEventResult): Measurement[] {
   const { event, routerRecoveryMs: value } = result
   const figures = buildForEachSeries(result, buildConnectionFigures)
   figures.push(...buildForEachSeries(result, buildOutageFigures))
@@ -61,11 +67,12 @@ export function buildBgpFigures(result: BgpEventResult): Measurement[] {
   return figures
 }
 
-/** Returns the figures of one event without the agent. Only graceful restart and the control have bounds. */
+/** Returns the figures of one event without the agent. Only graceful restart, the control and a return have bounds. */
 export function buildNoAgentBgpFigures(result: BgpEventResult): Measurement[] {
-  const figures = buildBgpFigures(result)
-  if (GRACEFUL_RESTART_EVENTS.has(result.event)) return figures
-  return [...figures.map((figure) => ({ ...figure, threshold: null })), ...buildControlFigures(result)]
+  if (GRACEFUL_RESTART_EVENTS.has(result.event)) return buildBgpFigures(result)
+
+  const unbounded = buildEventFigures(result).map((figure) => ({ ...figure, threshold: null }))
+  return [...unbounded, ...buildForEachSeries(result, buildReturnFigures), ...buildControlFigures(result)]
 }
 
 function buildControlFigures(result: BgpEventResult): Measurement[] {
@@ -92,12 +99,11 @@ function buildForEachSeries(
 }
 
 function buildConnectionFigures({ event, connections, routeChangesMs, outage }: BgpEventResult): Measurement[] {
-  const selectNew = (fromMs: number, toMs = Infinity) =>
-    connections.filter(({ openedMs }) => openedMs >= fromMs && openedMs < toMs)
+  const selectNew = (toMs = Infinity) => connections.filter(({ openedMs }) => openedMs >= 0 && openedMs < toMs)
   if (!outage) {
     // With graceful restart, no route should change.
     const timesMs = GRACEFUL_RESTART_EVENTS.has(event) ? [0, ...routeChangesMs] : routeChangesMs
-    return [buildBrokenFigure(connections, timesMs), buildFailedFigure(selectNew(0), MAX_ROUTINE_FAILED_PERCENT)]
+    return [buildBrokenFigure(connections, timesMs), buildFailedFigure(selectNew(), MAX_ROUTINE_FAILED_PERCENT)]
   }
   const { node, returnMs } = outage
   // A connection without an answer has no known path, and counts as failed.
@@ -110,16 +116,20 @@ function buildConnectionFigures({ event, connections, routeChangesMs, outage }: 
       alive.filter(({ broken }) => !broken || broken.atMs < returnMs),
       routeChangesMs.filter((atMs) => atMs < returnMs),
     ),
-    buildFailedFigure(selectNew(0, Math.min(returnMs, OUTAGE_WINDOW_MS)), MAX_OUTAGE_FAILED_PERCENT),
+    buildFailedFigure(selectNew(Math.min(returnMs, OUTAGE_WINDOW_MS)), MAX_OUTAGE_FAILED_PERCENT),
   ]
-  const afterReturn = [
-    buildBrokenFigure(
-      alive.filter(({ closedMs }) => closedMs >= returnMs),
-      routeChangesMs.filter((atMs) => atMs >= returnMs),
-    ),
-    buildFailedFigure(selectNew(returnMs), null),
-  ]
-  return [...duringOutage, ...afterReturn.map((figure) => ({ ...figure, name: `${figure.name} after the return` }))]
+  const afterReturn = buildBrokenFigure(
+    alive.filter(({ closedMs }) => closedMs >= returnMs),
+    routeChangesMs.filter((atMs) => atMs >= returnMs),
+  )
+  return [...duringOutage, markAsReturn(afterReturn)]
+}
+
+function buildReturnFigures({ event, connections, queries, outage }: BgpEventResult): Measurement[] {
+  if (!outage) return []
+
+  const limits = getReturnLimits(event, outage.returnMs)
+  return [buildSlowOrFailedFigure(connections, limits), buildLostQueriesFigure(queries, limits)].map(markAsReturn)
 }
 
 function buildOutageFigures({ connections, queries, outage }: BgpEventResult, series: string): Measurement[] {

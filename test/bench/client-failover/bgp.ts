@@ -16,7 +16,7 @@ import {
 } from './bgp-routers.ts'
 import { MARGIN_MS, startClient } from './client.ts'
 import { type BenchCluster, rollSpeakers, waitForPods } from './cluster.ts'
-import { cutPower, killSpeaker, POWER_OFF_MS, runTimed, shutDown } from './faults.ts'
+import { bootVictim, cutPower, killSpeaker, POWER_OFF_MS, runTimed, shutDown } from './faults.ts'
 import { NODE_OUTAGES } from './figures.ts'
 import type { BenchProtocol } from './protocol.ts'
 
@@ -56,7 +56,7 @@ export const BGP: BenchProtocol = {
   services: SERVICES,
   configuration: BGP_CONFIGURATION,
   events: {
-    'no-agent': [CONTROL_EVENT, ...GRACEFUL_RESTART_EVENTS],
+    'no-agent': [CONTROL_EVENT, 'power-loss', ...GRACEFUL_RESTART_EVENTS],
     defaults: Object.keys(EVENTS).filter((name) => !GRACEFUL_RESTART_EVENTS.has(name)),
   },
   async prepare(cluster) {
@@ -123,10 +123,6 @@ async function deleteEchoPod(cluster: BgpCluster): Promise<EventTimes> {
 /** Turns the victim on after `offMs`. */
 async function endOutage(cluster: BgpCluster, startUnixMs: number, offMs: number): Promise<EventTimes> {
   await sleep(offMs)
-  const returnMs = Date.now() - startUnixMs
-  await cluster.victim.powerOn()
-  // The Pods may only seem to be ready, until the kubelet reports their restart.
-  await waitUntilHealthy(cluster)
-  await sleep(MARGIN_MS)
+  const returnMs = (await bootVictim(cluster)) - startUnixMs
   return { startUnixMs, outage: { node: cluster.victim.name, returnMs } }
 }

@@ -9,6 +9,8 @@ export const SLOW_ANSWER_MS = 900
 export const OUTAGE_WINDOW_MS = 56_000
 /** The share of the new connections that may fail in that time after a node has gone off. */
 export const MAX_OUTAGE_FAILED_PERCENT = 2
+/** The figures of a node's return cover this time from its boot. */
+export const RETURN_WINDOW_MS = 60_000
 
 export type ConnectionRecord = {
   /** Name of the time series, which stands for one client and one Service. */

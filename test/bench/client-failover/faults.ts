@@ -3,15 +3,19 @@
 import assert from 'node:assert/strict'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { listContainerPids } from '../../e2e/random-disruptions.ts'
+import { LATE_BOOT_UPTIME_SECONDS } from '../../framework/cluster/cluster-node.ts'
 import { SLOW_POLLING, waitUntil } from '../../framework/netns/poll.ts'
 import { run } from '../../framework/netns/run-command.ts'
-import type { BenchCluster } from './cluster.ts'
+import { type BenchCluster, ECHO_PORT } from './cluster.ts'
+import { RETURN_WINDOW_MS } from './connections.ts'
 
 /** Long enough for the time series to show the recovery after the Node has become NotReady. */
 export const POWER_OFF_MS = 65_000
 
 const SHUTDOWN_MS = 2000
 const STALL_MS = 2000
+/** The time from the start of the kubelet until the daemon of the network plugin has written its routes. */
+const POD_ROUTES_DELAY_MS = 15_000
 
 /** Turns the victim off without warning. */
 export async function cutPower({ victim }: BenchCluster): Promise<number> {
@@ -26,6 +30,21 @@ export async function shutDown({ victim }: BenchCluster): Promise<number> {
   const startMs = Date.now()
   await sleep(SHUTDOWN_MS)
   await victim.powerOff()
+  return startMs
+}
+
+/** Turns the victim on, with a Pod network that is late. Resolves once the figures of its return are complete. */
+export async function bootVictim({ victim }: BenchCluster): Promise<number> {
+  // No load balancer can help if Kubernetes lists a Pod as ready too early, so its startup probe fails meanwhile.
+  const probeRule = ['iif', 'lo', 'to', victim.config.podSubnet, 'dport', String(ECHO_PORT), 'prohibit']
+  await victim.host.run(['ip', 'rule', 'add', ...probeRule])
+
+  const startMs = Date.now()
+  await victim.powerOn({ podRoutesDelayMs: POD_ROUTES_DELAY_MS, uptimeSeconds: LATE_BOOT_UPTIME_SECONDS })
+  await victim.host.run(['ip', 'rule', 'delete', ...probeRule])
+
+  // The second wait keeps the boot from affecting the next event.
+  await Promise.all([sleep(Math.max(0, startMs + RETURN_WINDOW_MS - Date.now())), victim.waitUntilBootIsPast()])
   return startMs
 }
 

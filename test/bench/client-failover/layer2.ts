@@ -10,6 +10,7 @@ import { HAS_LINEAR_SYN_TIMEOUTS, MARGIN_MS, type RunningClient, startClient } f
 import { type BenchCluster, readSpeakerMemoryMib, rollSpeakers, waitForPods } from './cluster.ts'
 import {
   blockLink,
+  bootVictim,
   cutPower,
   dropCarrier,
   killSpeaker,
@@ -78,21 +79,29 @@ async function measureEvent(cluster: BenchCluster, { name, cause }: Layer2Event)
   const mark = client.neighbors.mark()
   const unixOffsetMs = Date.now() - performance.now()
   const startUnixMs = await cause(cluster)
-  if (isOutage) await sleep(POWER_OFF_MS)
-  else {
+
+  let returnMs: number | undefined
+  if (isOutage) {
+    await sleep(POWER_OFF_MS)
+    returnMs = (await bootVictim(cluster)) - startUnixMs
+  } else {
     await waitUntilHealthy(cluster)
     await sleep(MARGIN_MS)
   }
+
   const records = await Promise.all(clients.map((one) => one.stop(startUnixMs)))
-  const moves = SERVICES.filter(({ announcer }) => announcer === cluster.victim.name).map(
-    ({ ip }) => client.neighbors.listMacChangeTimes(ip, mark)[0] ?? Number.NaN,
+  const moves = SERVICES.filter(({ announcer }) => announcer === cluster.victim.name).map(({ ip }) =>
+    client.neighbors.listMacChangeTimes(ip, mark).map((atMs) => atMs + unixOffsetMs - startUnixMs),
   )
-  if (isOutage) await cluster.victim.powerOn()
+  const moveMs = Math.max(...moves.map((timesMs) => timesMs[0] ?? Number.NaN))
+  const lastMovesMs = moves.map((timesMs) => timesMs.at(-1) ?? Number.NaN)
+
   return {
     event: name,
     connections: records.flatMap(({ connections }) => connections),
     queries: records.flatMap(({ queries }) => queries),
-    moveMs: Math.max(...moves) + unixOffsetMs - startUnixMs,
+    moveMs,
+    ...(returnMs !== undefined && { outage: { returnMs, lastMovesMs } }),
     hasLinearSynTimeouts: HAS_LINEAR_SYN_TIMEOUTS,
     ...(name === 'idle' && { memoryMib: await readSpeakerMemoryMib(cluster) }),
   }

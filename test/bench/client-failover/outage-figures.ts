@@ -1,14 +1,33 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Derives the figures of a node's outage that Layer 2 and BGP share. A figure for which nothing was observed is NaN. */
 import type { Measurement } from '../measurement.ts'
-import { type ConnectionRecord, countOutcomes } from './connections.ts'
+import { type ConnectionRecord, countOutcomes, RETURN_WINDOW_MS } from './connections.ts'
 import { isLost, type QueryRecord } from './queries.ts'
 
 /** With the policy Cluster, the share of new connections that may be slow or fail, and of queries that may be lost. */
 export const MAX_OUTAGE_AFFECTED_PERCENT = 5
 
-/** A figure covers what began in the first `windowMs` of the outage. `threshold` is in percent, or null for no bound. */
-export type OutageLimits = Readonly<{ windowMs: number; threshold: number | null }>
+/** The same shares in the minute after the boot that ends `BOUNDED_RETURN_EVENT`, with either policy and variant. */
+const MAX_RETURN_AFFECTED_PERCENT = 1
+/** After a short reboot, Kubernetes still lists the node's former Pods, so that event has no such bound. */
+const BOUNDED_RETURN_EVENT = 'power-loss'
+
+/**
+ * A figure covers what began in the `windowMs` after `fromMs`, which by default is the start of the outage. `threshold` is
+ * in percent, or null for no bound.
+ */
+export type OutageLimits = Readonly<{ fromMs?: number; windowMs: number; threshold: number | null }>
+
+/** Returns the limits for the minute after the boot at `returnMs`. */
+export function getReturnLimits(event: string, returnMs: number): OutageLimits {
+  const threshold = event === BOUNDED_RETURN_EVENT ? MAX_RETURN_AFFECTED_PERCENT : null
+  return { fromMs: returnMs, windowMs: RETURN_WINDOW_MS, threshold }
+}
+
+/** Names a figure as one of the node's return. */
+export function markAsReturn(figure: Measurement): Measurement {
+  return { ...figure, name: `${figure.name} after the return` }
+}
 
 /** Reports whether the Service of a series has the policy Cluster, with which kube-proxy can choose a dead Pod. */
 export function hasClusterPolicy(series: string): boolean {
@@ -18,9 +37,9 @@ export function hasClusterPolicy(series: string): boolean {
 /** Returns the share of one series' new connections that were slow or failed. */
 export function buildSlowOrFailedFigure(
   connections: readonly ConnectionRecord[],
-  { windowMs, threshold }: OutageLimits,
+  { fromMs = 0, windowMs, threshold }: OutageLimits,
 ): Measurement {
-  const inWindow = connections.filter(({ openedMs }) => openedMs >= 0 && openedMs < windowMs)
+  const inWindow = connections.filter(({ openedMs }) => openedMs >= fromMs && openedMs < fromMs + windowMs)
   const { slow, failed } = countOutcomes(inWindow)
 
   return {
@@ -35,9 +54,9 @@ export function buildSlowOrFailedFigure(
 /** Returns the share of one series' UDP queries that were lost. */
 export function buildLostQueriesFigure(
   queries: readonly QueryRecord[],
-  { windowMs, threshold }: OutageLimits,
+  { fromMs = 0, windowMs, threshold }: OutageLimits,
 ): Measurement {
-  const inWindow = queries.filter(({ sentMs }) => sentMs >= 0 && sentMs < windowMs)
+  const inWindow = queries.filter(({ sentMs }) => sentMs >= fromMs && sentMs < fromMs + windowMs)
   const lost = inWindow.filter(isLost)
 
   return {
