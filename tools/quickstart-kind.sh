@@ -29,7 +29,10 @@ run_on_kind() {
     kind load image-archive "$work/$name.tar" --name "$TEST"
   done
 
+  uptime=$("$engine" exec "$TEST-control-plane" cat /proc/uptime) || fail "cannot read the uptime of $TEST-control-plane"
   install_release
+  wait_after_boot "${uptime%%.*}"
+
   # The Pod has to survive the failover. It runs on the control plane, which is excluded from announcing addresses.
   create_test_service "kubernetes.io/hostname: $TEST-control-plane"
   show_failover
@@ -69,6 +72,15 @@ choose_addresses() {
     print prefix ".240-" prefix ".250"
   }')
   [ -n "$addresses" ] || fail "the control plane has the address '$network'; expected an IPv4 network of at least 256 addresses"
+}
+
+# wait_after_boot UPTIME_SECONDS: kind's nodes have the uptime of this machine. In its first five minutes, a new speaker
+# lets the others announce for 30 s. The address could then be on the control plane, or move during the failover.
+wait_after_boot() {
+  if [ "$1" -ge 300 ]; then return; fi
+
+  echo 'This machine has just booted, so the speakers take their addresses only after 30 s. Waiting for that.'
+  sleep 35
 }
 
 has_client_succeeded() { "$engine" logs "$client" 2>&1 | grep -q ' answers$'; }

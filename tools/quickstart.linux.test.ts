@@ -43,7 +43,8 @@ const HEALTHY: StandIns = {
     *'get service '*) echo 192.168.1.240;;
     *servicel2statuses*) echo worker; if grep -q '^docker kill' "$STATE/calls"; then echo worker2; fi;;
     *' apply '*) cat >>"$STATE/calls";;`,
-  docker: `inspect*) echo 172.18.0.2/16;; logs*) echo 'http://192.168.1.240/ answers';; wait*) echo 0;;`,
+  docker: `inspect*) echo 172.18.0.2/16;; logs*) echo 'http://192.168.1.240/ answers';; wait*) echo 0;;
+    */proc/uptime) echo 300.00 1.00;;`,
 }
 
 type Result = Readonly<{ status: number | null; output: string; calls: string }>
@@ -287,6 +288,18 @@ test('tools/quickstart creates a kind cluster, takes the pool from its network, 
   assert.match(calls, /^kind load .*speaker\.tar[^]*^\{"speaker":\{"ping":true\}\}$/m)
   assert.match(calls, /^docker kill worker\ndocker stop[^]*^docker start worker$/m)
 })
+
+for (const { uptime, waits } of [
+  { uptime: '299.99', waits: true },
+  { uptime: '300.00', waits: false },
+]) {
+  test(`tools/quickstart ${waits ? 'waits' : 'does not wait'} for the speakers on kind at an uptime of ${uptime} s`, () => {
+    const { status, output, calls } = runQuickstart([], { docker: `*/proc/uptime) echo ${uptime} 1.00;;` })
+
+    assert.equal(status, 0, output)
+    assert.equal(/rollout status daemonset[^]*^sleep 35$[^]*servicel2statuses/m.test(calls), waits, calls)
+  })
+}
 
 test('tools/quickstart reuses its kind cluster, and starts the node again after a failover that failed', () => {
   const { status, output, calls } = runQuickstart([], {
