@@ -67,10 +67,16 @@ function getFailoverLimitMs({ state, conditions }: Host): number {
   return conditions.forwardsConnections ? FAST_FAILOVER_MS : FAILOVER_WITH_GRACE_MS
 }
 
-/** A move harms a bystander if it goes to a node that has had an outage, although the election prefers the bystander. */
+/**
+ * A move harms a bystander if it goes to a node that has just booted and cannot deliver yet. It also does if it goes to
+ * a node that has had an outage, although the election prefers the bystander.
+ */
 function isHarmful(cluster: Layer2Cluster, { ip, from, to }: Move<Host>, faults: FaultLog): boolean {
+  if (hasPodMoved(cluster, ip, Infinity)) return false
+  if (cluster.lacksPodNetwork(to)) return true
+
   const hasHadOutage = faults.listByMachine(to).some(({ kind }) => isOutage(kind))
-  if (!hasHadOutage || hasPodMoved(cluster, ip, Infinity)) return false
+  if (!hasHadOutage) return false
 
   const owners = cluster.workloads.listExpectedOwners([from, to].map(toLiveNode))
   return owners.some((owner) => owner.ip === ip && owner.winner === from.name)
