@@ -20,6 +20,7 @@ const IGNORE_EXCLUDE_LB = '--ignore-exclude-lb'
  */
 const LINK_CODES = [
   'noCarrier',
+  'bootDelay',
   'lastResort',
   'notReadyIgnored',
   'interfaceMissing',

@@ -120,6 +120,7 @@ const ENTRIES = {
   layer2Disabled: { severity: 'warning' },
   healthCheckNeverPassed: { severity: 'warning' },
   failbackPending: { severity: 'note', allowedCommand: /^kubectl metallb failback \w[\w.-]*$/ },
+  bootDelay: { severity: 'note' },
   lastResort: { severity: 'note' },
   unidentifiedResponder: { severity: 'note' },
   notReadyIgnored: { severity: 'note' },

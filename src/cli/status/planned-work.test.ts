@@ -418,6 +418,11 @@ const CASES: readonly Readonly<{
     expected: ['note failbackPending'],
   },
   {
+    name: 'a boot delay',
+    arrange: (fixture) => fixture.report('node-2', { conditions: [{ type: 'metallb.io/bootDelay', status: 'True' }] }),
+    expected: ['note bootDelay'],
+  },
+  {
     name: 'the only address moving to another node',
     arrange: ({ api }) => api.delete(SERVICE_L2_STATUSES, { namespace: NAMESPACE, name: 'l2-web' }),
     expected: [],

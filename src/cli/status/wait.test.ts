@@ -138,6 +138,21 @@ for (const stage of ['missing', 'creating', 'running'] as const) {
   })
 }
 
+test('status --wait waits for the end of a boot delay, although status exits with 0', async () => {
+  const context = createGrownCluster()
+  const report = (conditions: readonly object[]) =>
+    context.cluster.api.put(CONFIGURATION_STATES, {
+      metadata: { namespace: NAMESPACE, name: 'speaker-node-2' },
+      status: { conditions },
+    })
+  putNewSpeaker(context, 2, 'ready')
+  report([{ type: 'metallb.io/bootDelay', status: 'True', message: 'It waits until noon.' }])
+  context.clock.after(7000, () => report([]))
+
+  assert.equal((await runWithFlags(context)).status, 0)
+  assert.deepEqual(await runWithFlags(context, '--wait'), { status: 0, elapsedMs: 8000 })
+})
+
 test('status --wait exits with 1 if the only speaker is still starting at the timeout', async () => {
   const context = createDiagnosedCluster()
   putNewSpeaker(context, 1, 'running')

@@ -232,6 +232,23 @@ const SKIPPED_NODE_CASES: Readonly<{
     flags: { failbackFlag: '--l2-failback' },
   },
   {
+    name: 'has just booted',
+    winnerFields: {},
+    links: { bootDelay: 'It waits until noon.' },
+    answering: 'node-2',
+    facts: [
+      'null node-1: It waits until noon.',
+      'true node-2: should answer ARP and NDP requests, and that is confirmed',
+    ],
+  },
+  {
+    name: 'has just booted, and announces nevertheless',
+    winnerFields: {},
+    links: { bootDelay: 'It waits until noon.' },
+    answering: 'node-1',
+    facts: ['true node-1: should answer ARP and NDP requests, and that is confirmed', 'null node-2: standby'],
+  },
+  {
     name: 'has no carrier',
     winnerFields: {},
     links: { noCarrier: NO_CARRIER },

@@ -59,7 +59,7 @@ export const NODE_CHECKS: readonly DoctorCheck[] = [
   createSpeakerCheck({
     group: 'nodes',
     subject: 'Failback',
-    codes: ['failbackPending', 'lastResort', 'notReadyIgnored'],
+    codes: ['failbackPending', 'bootDelay', 'lastResort', 'notReadyIgnored'],
     explainUnused: explainLayer2Unused,
   }),
 ]

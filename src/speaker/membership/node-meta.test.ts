@@ -45,6 +45,11 @@ const VECTORS: Readonly<{ name: string; fields: Partial<SpeakerMetadata>; hex: s
     hex: '4d6201 01 0001 11 03 0002 0000',
   },
   { name: 'the prefersReady field', fields: { prefersReady: true }, hex: '4d6201 01 0001 00 03 0002 0000 15 0001 01' },
+  {
+    name: 'the end of a boot delay',
+    fields: { bootDelayEndMs: 0x01a2_b3c4_d5e6 },
+    hex: '4d6201 01 0001 00 03 0002 0000 1d 0006 01a2b3c4d5e6',
+  },
   { name: 'a version', fields: { version: '0.2.0' }, hex: '4d6201 01 0001 00 02 0005 302e322e30 03 0002 0000' },
   { name: 'a BFD port', fields: { bfdPort: 7947 }, hex: '4d6201 01 0001 00 03 0002 1f0b' },
   {

@@ -161,6 +161,7 @@ function createStatusReporter(
   conflicts.onEvent((event) => reporter.event(event))
   membership?.onFindings((findings) => reporter.state.setFindings(findings, 'health'))
   membership?.failback?.onFindings((findings) => reporter.state.setFindings(findings, 'failback'))
+  membership?.bootDelay?.onFindings((findings) => reporter.state.setFindings(findings, 'bootDelay'))
   membership?.lastResort.onFindings((findings) => reporter.state.setFindings(findings, 'lastResort'))
   bgpAnnouncer.onStatsChange(() => reporter.onSessionsChange())
 

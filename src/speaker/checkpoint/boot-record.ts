@@ -1,0 +1,45 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Decides whether a starting speaker needs a boot delay, and remembers the end of that delay in the run directory. */
+import { readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import type { RunDirectory } from '../../server/run-directory.ts'
+
+/** A speaker that starts later than this after the boot finds the Pod network running. */
+export const MAX_UPTIME_MS = 300_000
+/** The time of a boot is computed from two clocks, so two readings differ slightly. */
+const BOOT_TIME_TOLERANCE_MS = 1000
+/** This file holds the time of the last boot whose delay has ended, in milliseconds since the Unix epoch. */
+const FILE_NAME = 'boot-delay-ended'
+
+/** The current time in milliseconds: since the kernel's boot, and since the Unix epoch. */
+type Now = Readonly<{ uptimeMs: number; wallMs: number }>
+
+/**
+ * Returns null if the speaker needs no boot delay, because the boot was long ago or an earlier speaker has waited since.
+ * Otherwise it returns the function that records the end of the delay. Never throws: without the record, a restarted
+ * speaker only waits again.
+ */
+export function prepareBootDelay(directory: RunDirectory, { uptimeMs, wallMs }: Now): { onEnd(): void } | null {
+  if (uptimeMs > MAX_UPTIME_MS) return null
+  if (!directory.usable) return { onEnd() {} }
+
+  const path = join(directory.path, FILE_NAME)
+  const bootTimeMs = wallMs - uptimeMs
+  const hasWaited = Math.abs(readBootTimeMs(path) - bootTimeMs) < BOOT_TIME_TOLERANCE_MS
+
+  return hasWaited ? null : { onEnd: () => writeBootTime(path, bootTimeMs) }
+}
+
+function readBootTimeMs(path: string): number {
+  try {
+    return Number(readFileSync(path, 'utf8'))
+  } catch {
+    return Number.NaN
+  }
+}
+
+function writeBootTime(path: string, bootTimeMs: number): void {
+  try {
+    writeFileSync(path, String(bootTimeMs))
+  } catch {}
+}

@@ -1,0 +1,82 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Implements the boot delay (docs/concepts/election.md#boot-delay). After a boot, the speaker may run before the CNI
+ * plugin has routes to the other nodes' Pods, and Kubernetes does not show when it has them.
+ */
+import { createFinding, type Finding } from '../../diagnostics/finding.ts'
+import type { Clock, Timer } from '../../lib/clock.ts'
+import type { Log } from '../../lib/log.ts'
+import { formatTime } from '../../lib/time-format.ts'
+import type { SpeakerList } from './speaker-list.ts'
+
+export const BOOT_DELAY_MS = 30_000
+
+export type BootDelayOptions = Readonly<{
+  node: string
+  speakerList: Pick<SpeakerList, 'updateMetadata' | 'view'>
+  clock: Clock
+  log: Log
+  /** Called when the delay is over, or has turned out to be needless. */
+  onEnd(): void
+}>
+
+/** Publishes the boot delay of this node in its memberlist metadata, and reports it as a finding. */
+export class BootDelay {
+  readonly #options: BootDelayOptions
+  #timer: Timer | undefined
+  #endMs = 0
+  #findings: readonly Finding[] = []
+  #listener: (findings: readonly Finding[]) => void = () => {}
+
+  constructor(options: BootDelayOptions) {
+    this.#options = options
+  }
+
+  /** Sets the listener for the finding `bootDelay`, and passes it the current findings. */
+  onFindings(listener: (findings: readonly Finding[]) => void): void {
+    this.#listener = listener
+    listener(this.#findings)
+  }
+
+  /** Begins the delay. Call it before the first plan, so that this node claims nothing that it must give up again. */
+  begin(): void {
+    const { speakerList, clock } = this.#options
+
+    this.#endMs = clock.wallMs() + BOOT_DELAY_MS
+    this.#timer = clock.after(BOOT_DELAY_MS, () => this.#end())
+    speakerList.updateMetadata({ bootDelayEndMs: this.#endMs })
+  }
+
+  /** Marks the first plan as complete. The delay ends at once if no other speaker announces, as when all nodes boot. */
+  markStarted(): void {
+    if (!this.#timer) return
+
+    const isOnlyAnnouncer = this.#options.speakerList.view()?.speakers.size === 1
+    if (isOnlyAnnouncer) {
+      this.#end()
+      return
+    }
+
+    const { node, log } = this.#options
+    const message = `Node ${node} has just booted, and waits for its Pod network until ${formatTime(this.#endMs)}. Meanwhile, it announces only what no other node can.`
+    log.info(message, { code: 'bootDelay' })
+    this.#report([createFinding('bootDelay', message)])
+  }
+
+  close(): void {
+    this.#timer?.cancel()
+    this.#timer = undefined
+  }
+
+  #end(): void {
+    this.close()
+    this.#options.speakerList.updateMetadata({ bootDelayEndMs: undefined })
+    this.#report([])
+    this.#options.onEnd()
+  }
+
+  #report(findings: readonly Finding[]): void {
+    this.#findings = findings
+    this.#listener(findings)
+  }
+}

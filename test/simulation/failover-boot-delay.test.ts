@@ -1,0 +1,145 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Tests in simulated time that a node which has just booted leaves its Layer 2 addresses to the other nodes. */
+import assert from 'node:assert/strict'
+import { mock, test } from 'node:test'
+import { BOOT_DELAY_MS } from '../../src/speaker/membership/boot-delay.ts'
+import { FAST_DETECTOR, SimSpeakerCluster, type SpeakerNodeSettings } from '../framework/fake/speaker-cluster.ts'
+import type { SimSpeakerNode } from '../framework/fake/speaker-node.ts'
+
+const AFTER_BOOT = { ...FAST_DETECTOR, electionOptions: { bootDelay: { onEnd() {} } } }
+/** The time in which the other nodes learn of a change, and release an address. */
+const GOSSIP_MS = 1000
+
+const listOwners = (cluster: SimSpeakerCluster) => cluster.ips.map((ip) => cluster.listResponders(ip).join())
+
+/** Turns a node off until the others have taken over, and starts its speaker again. */
+async function reboot(
+  cluster: SimSpeakerCluster,
+  number: number,
+  settings: SpeakerNodeSettings,
+): Promise<SimSpeakerNode> {
+  cluster.crash(cluster.getNode(number))
+  await cluster.advance(10_000)
+
+  return await cluster.restart(number, settings)
+}
+
+/** Returns a list that always has the messages of the node's findings about its boot delay. */
+function watchFindings({ membership }: SimSpeakerNode): readonly string[] {
+  const messages: string[] = []
+  membership.bootDelay?.onFindings((findings) =>
+    messages.splice(0, Infinity, ...findings.map(({ message }) => message)),
+  )
+
+  return messages
+}
+
+test('a node that has booted takes its addresses back after 30 s, and none goes unanswered', async () => {
+  const cluster = await SimSpeakerCluster.startAll({ nodes: 3 }, FAST_DETECTOR)
+  const owners = listOwners(cluster)
+  const onEnd = mock.fn()
+
+  const node = await reboot(cluster, 0, { ...FAST_DETECTOR, electionOptions: { bootDelay: { onEnd } } })
+  const findings = watchFindings(node)
+  const record = cluster.startRecording()
+  await cluster.advance(BOOT_DELAY_MS - GOSSIP_MS)
+
+  assert.deepEqual(cluster.listOwnedAddresses(node), [])
+  assert.match(findings.join(), /^Node node0 has just booted, and waits for its Pod network until [\d-]+ [\d:]+ UTC\./)
+  assert.equal(onEnd.mock.callCount(), 0)
+
+  await cluster.advance(2 * GOSSIP_MS)
+
+  assert.deepEqual(listOwners(cluster), owners)
+  assert.deepEqual(findings, [])
+  assert.equal(onEnd.mock.callCount(), 1)
+  assert.equal(record.stop().maxUnansweredMs, 0)
+})
+
+test('a node that has booted takes over within a failover if the other node dies', async () => {
+  const cluster = await SimSpeakerCluster.startAll({ nodes: 2 }, FAST_DETECTOR)
+  await reboot(cluster, 0, AFTER_BOOT)
+  await cluster.advance(5000)
+
+  cluster.crash(cluster.getNode(1))
+
+  assert.ok(await cluster.waitForUniqueOwners(750))
+})
+
+test('a node that has booted does not wait if no other node announces', async () => {
+  const cluster = new SimSpeakerCluster({ nodes: 3 })
+
+  await cluster.start([AFTER_BOOT])
+
+  assert.deepEqual(cluster.listOwnedAddresses(cluster.getNode(0)), cluster.ips)
+  assert.deepEqual(watchFindings(cluster.getNode(0)), [])
+  assert.equal(cluster.getNode(0).membership.view()?.bootDelays?.size, 0)
+})
+
+/** Starts three speakers one after another, and returns how often an address has changed its owner. */
+async function countMovesOfClusterStart(settings: SpeakerNodeSettings, intervalMs: number): Promise<number> {
+  const cluster = new SimSpeakerCluster({ nodes: 3, services: 24 })
+  const owners = new Map<string, string>()
+  let moveCount = 0
+
+  const watch = async (durationMs: number) => {
+    for (let elapsedMs = 0; elapsedMs < durationMs; elapsedMs += 100) {
+      await cluster.advance(100)
+
+      for (const ip of cluster.ips) {
+        const [owner, ...others] = cluster.listResponders(ip)
+        if (owner === undefined || others.length > 0 || owner === owners.get(ip)) continue
+
+        if (owners.has(ip)) moveCount++
+        owners.set(ip, owner)
+      }
+    }
+  }
+
+  for (const number of [0, 1, 2]) {
+    await cluster.restart(number, settings)
+    await watch(intervalMs)
+  }
+  await watch(BOOT_DELAY_MS + GOSSIP_MS)
+
+  return moveCount
+}
+
+for (const intervalMs of [1000, 20_000]) {
+  test(`the boot delay causes no further move if all nodes boot ${intervalMs} ms apart`, async () => {
+    const withoutDelay = await countMovesOfClusterStart(FAST_DETECTOR, intervalMs)
+
+    assert.ok(withoutDelay > 0)
+    assert.equal(await countMovesOfClusterStart(AFTER_BOOT, intervalMs), withoutDelay)
+  })
+}
+
+test('of two nodes that have booted, the later takes no address from the earlier', async () => {
+  const cluster = await SimSpeakerCluster.startAll({ nodes: 3 }, FAST_DETECTOR)
+  cluster.crash(cluster.getNode(1))
+  const earlier = await reboot(cluster, 0, AFTER_BOOT)
+  cluster.crash(cluster.getNode(2))
+  await cluster.advance(5000)
+
+  await cluster.restart(1, AFTER_BOOT)
+  await cluster.advance(5000)
+
+  assert.deepEqual(new Set(listOwners(cluster)), new Set([earlier.name]))
+})
+
+for (const failbackMs of [20_000, 40_000]) {
+  test(`a failback delay of ${failbackMs} ms runs at the same time as the boot delay`, async () => {
+    const electionOptions = { failback: failbackMs }
+    const cluster = await SimSpeakerCluster.startAll({ nodes: 2 }, { ...FAST_DETECTOR, electionOptions })
+    const node = await reboot(cluster, 0, {
+      ...AFTER_BOOT,
+      electionOptions: { ...AFTER_BOOT.electionOptions, ...electionOptions },
+    })
+
+    await cluster.advance(Math.max(failbackMs, BOOT_DELAY_MS) - GOSSIP_MS)
+    assert.deepEqual(cluster.listOwnedAddresses(node), [])
+
+    await cluster.advance(2 * GOSSIP_MS)
+    assert.ok(cluster.listOwnedAddresses(node).length > 0)
+  })
+}
