@@ -15,7 +15,7 @@ const DRAIN_ON_CORDON = '--drain-on-cordon'
 const IGNORE_EXCLUDE_LB = '--ignore-exclude-lb'
 
 /**
- * Codes of the node problems that only a speaker can observe: those that affect its node's rank in the
+ * Codes of the node conditions that only a speaker can observe: those that affect its node's rank in the
  * election, and blocked network paths to other speakers.
  */
 const LINK_CODES = [

@@ -5,15 +5,12 @@ import type { ClusterState } from './planner-input.ts'
 /** Follows the name of a node that is in its boot delay. */
 export const BOOT_DELAY_PHRASE = 'has just booted'
 
-/**
- * The least penalty for a boot delay, on Layer 2 and with BGP. The penalties of a node that can serve add up to less
- * than this, and the penalty of each defect is at least twice as much.
- */
+/** This exceeds the summed penalties of a node that can serve, such as a drained one. Those of defects begin at 16. */
 const BOOT_DELAY_PENALTY = 8
 
 /**
- * Returns a node's penalty for its boot delay, or 0 if it has none. A fraction below 1 prefers the node whose delay ends
- * first. That node would otherwise lose an address to a later one, and get it back when its own delay ends.
+ * Returns a node's penalty for its boot delay, or 0 if it has none. It includes a fraction below 1, which prefers the
+ * node whose delay ends first. Without it, an address could move to a later node, and back when the first delay ends.
  */
 export function getBootDelayPenalty(node: string, { bootDelays }: ClusterState): number {
   const position = bootDelays?.get(node)

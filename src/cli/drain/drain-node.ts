@@ -14,7 +14,7 @@ import type { Cluster } from '../cluster/cluster.ts'
 import type { CommandContext } from '../command-context.ts'
 import { pollUntil } from '../poll.ts'
 import { type Announcement, type DrainReport, evaluateHandovers, type Handover, parseDrainReport } from './handover.ts'
-import { listAnnouncements, readSpeakerState, requireSpeakerState } from './speaker-state.ts'
+import { listAnnouncements, readFindingByNode, readSpeakerState, requireSpeakerState } from './speaker-state.ts'
 
 export type DrainRequest = Readonly<{
   node: string
@@ -39,6 +39,8 @@ export type DrainResult =
 const POLL_INTERVAL_MS = 500
 /** The other nodes announce before the drained node reports, but their status writes are rate-limited. */
 const SUCCESSOR_POLL = { timeoutMs: 10_000, intervalMs: 2000 }
+/** A boot delay lasts 30 s, and the report of its end is rate-limited. */
+const BOOT_DELAY_POLL = { timeoutMs: 45_000, intervalMs: 2000 }
 
 /**
  * Drains a node and waits until its speaker has handed over. The annotation stays, whatever the outcome. Throws an
@@ -66,6 +68,21 @@ export async function prepareDrain(
 ): Promise<readonly Announcement[]> {
   await requireSpeakerState(cluster, node)
   return await listAnnouncements(cluster, { node, service })
+}
+
+/**
+ * Waits until no other node is in its boot delay, because such a node would take nothing over from `node`. It gives up
+ * after a while, because a speaker that has died during its delay still reports it. Throws KubeError.
+ */
+export async function waitForBootDelays({ io, clock }: CommandContext, cluster: Cluster, node: string): Promise<void> {
+  await pollUntil({ clock, ...BOOT_DELAY_POLL }, async () => {
+    const isWaitingByNode = await readFindingByNode(cluster, 'bootDelay')
+    const booted = isWaitingByNode.keys().find((other) => other !== node && isWaitingByNode.get(other))
+    if (booted === undefined) return true
+
+    io.showProgress(`waiting for ${booted}, which has just booted, to take its announcements back`)
+    return undefined
+  })
 }
 
 /**

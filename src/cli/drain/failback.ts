@@ -4,10 +4,6 @@
  * back, and its failback is "pending" during that hold-down. This command ends the hold-down.
  */
 
-import { hasFinding } from '../../diagnostics/speaker-findings.ts'
-import { CONFIGURATION_STATES } from '../../kube/api-resources.ts'
-import { listObjects } from '../../kube/objects.ts'
-import { parseConfigurationState } from '../../model/configuration-state.ts'
 import { formatList } from '../../model/message-format.ts'
 import { FAILBACK_ANNOTATION } from '../../model/node/node.ts'
 import type { Cluster } from '../cluster/cluster.ts'
@@ -17,7 +13,7 @@ import { createUsageError, EXIT_CODE } from '../exit-codes-and-output.ts'
 import { joinKindAndName, NODE_KIND_NAMES, parseNodeName } from '../object-arguments.ts'
 import { pollUntil } from '../poll.ts'
 import { annotateNode } from './drain-node.ts'
-import { requireSpeakerState } from './speaker-state.ts'
+import { readFindingByNode, requireSpeakerState } from './speaker-state.ts'
 
 /** The flags of `failback`. `timeout` is in milliseconds. */
 export type FailbackOptions = Readonly<{ all?: boolean; timeout: number; dryRun: DryRunMode }>
@@ -38,7 +34,7 @@ export async function runFailback(
   const cluster = await context.connect()
   for (const node of named) await requireSpeakerState(cluster, node)
 
-  const isPendingByNode = await readFailbackStates(cluster)
+  const isPendingByNode = await readFindingByNode(cluster, 'failbackPending')
   const candidates = all ? [...isPendingByNode.keys()] : named
   const nodes = candidates.filter((node) => isPendingByNode.get(node))
 
@@ -83,7 +79,7 @@ async function waitForFailback(
 ): Promise<number> {
   const waiting = new Set(nodes)
   const { outcome } = await pollUntil({ ...wait, clock, intervalMs: POLL_INTERVAL_MS }, async () => {
-    const isPendingByNode = await readFailbackStates(cluster)
+    const isPendingByNode = await readFindingByNode(cluster, 'failbackPending')
     for (const node of waiting) {
       // A node is absent from the map if its ConfigurationState has disappeared, which confirms nothing.
       const hasFailedBack = isPendingByNode.get(node) === false
@@ -104,15 +100,4 @@ async function waitForFailback(
   io.warn(`Check the speakers with: ${formatCommand('status')}`)
   io.warn(`To request it again, run: ${formatCommand('failback', ...waiting)}`)
   return EXIT_CODE.fatal
-}
-
-/** Returns for each node that has a speaker whether its failback is pending. */
-async function readFailbackStates(cluster: Cluster): Promise<ReadonlyMap<string, boolean>> {
-  const namespace = await cluster.findMetallbNamespace()
-  const isPendingByNode = new Map<string, boolean>()
-  for (const object of await listObjects(cluster.api, CONFIGURATION_STATES, { namespace })) {
-    const state = parseConfigurationState(object)
-    if (state.node !== '') isPendingByNode.set(state.node, hasFinding(state, 'failbackPending'))
-  }
-  return isPendingByNode
 }

@@ -16,6 +16,7 @@ import {
   prepareDrain,
   requestDrain,
   undrainNode,
+  waitForBootDelays,
   waitForDrain,
 } from './drain-node.ts'
 import { formatAnnouncement, formatDrainSummary, formatHandover } from './handover.ts'
@@ -45,6 +46,8 @@ export async function runDrain(
   const reason = parseReason(options.reason)
 
   const cluster = await context.connect()
+  if (options.dryRun === 'none') await waitForBootDelays(context, cluster, node)
+
   const before = await prepareDrain(cluster, { node })
   const announcesOverLayer2 = before.some(({ protocol }) => protocol === 'layer2')
   if (announcesOverLayer2) {

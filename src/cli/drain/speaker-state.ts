@@ -6,6 +6,8 @@
 
 import type { V1Node } from '@kubernetes/client-node'
 import { type L2BgpStatusObject, reportsAnnouncement } from '../../cluster-state/l2-bgp-status-object-index.ts'
+import type { FixedSeverityCode } from '../../diagnostics/catalogue.ts'
+import { hasFinding } from '../../diagnostics/speaker-findings.ts'
 import {
   CONFIGURATION_STATES,
   type ConfigurationStateObject,
@@ -16,6 +18,7 @@ import {
 import { getObject, listObjects } from '../../kube/objects.ts'
 import { OperationalError } from '../../lib/errors.ts'
 import type { Json } from '../../lib/kube-json.ts'
+import { parseConfigurationState } from '../../model/configuration-state.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { type NodeAnnouncement, PROTOCOLS } from './handover.ts'
 
@@ -63,6 +66,18 @@ export async function requireSpeakerState(cluster: Cluster, node: string): Promi
     `no speaker reports for node ${node}: ConfigurationState ${SPEAKER_STATE_PREFIX}${node} does not exist in namespace ${namespace}; ` +
       `check its Pod with: kubectl get pods -n ${namespace} --field-selector spec.nodeName=${node}`,
   )
+}
+
+/** Returns for each node that has a speaker whether that speaker reports a finding. Throws KubeError. */
+export async function readFindingByNode(
+  cluster: Cluster,
+  code: FixedSeverityCode,
+): Promise<ReadonlyMap<string, boolean>> {
+  const namespace = await cluster.findMetallbNamespace()
+  const objects = await listObjects(cluster.api, CONFIGURATION_STATES, { namespace })
+
+  const states = objects.map(parseConfigurationState).filter(({ node }) => node !== '')
+  return new Map(states.map((state) => [state.node, hasFinding(state, code)]))
 }
 
 /** Lists the announcements that ServiceL2Status and ServiceBGPStatus objects report. Throws KubeError. */

@@ -307,6 +307,30 @@ for (const { name, winnerFields, links, answering, facts, flags } of SKIPPED_NOD
   })
 }
 
+test('explain says that a node waits after its boot, and that a drained node sends the route meanwhile', async () => {
+  const drained = buildCoreObject('Node', 'node-2', {}, { namespace: '', annotations: { 'metallb.io/drain': '' } })
+  const peer = buildPeerObject('tor', { myASN: 64_500, peerASN: 64_501, peerAddress: '10.0.0.1' })
+  const others = OBJECTS.filter(({ metadata }) => metadata.name !== 'node-2')
+  const objects = [...others, drained, peer, buildBgpAdvertisement('lan', { ipAddressPools: ['lan'] })]
+  const speakers = new Map([
+    ['node-1', { drainsOnCordon: false, links: { bootDelay: 'It waits until noon.' } }],
+    ['node-2', { drainsOnCordon: false, links: {} }],
+  ])
+  const announcers = new Map([['shop/a', [{ node: 'node-2', protocol: 'bgp' as const }]]])
+
+  const response = await runExplain('service', 'shop/a', {
+    objects,
+    cluster: { ...UNREAD_FACTS, speakers },
+    announcers,
+  })
+
+  const [, facts = []] = listFacts(response).find(([title]) => title === 'BGP') ?? []
+  assert.deepEqual(facts.slice(0, 2), [
+    'null node-1: It waits until noon.',
+    'true node-2: should send 192.0.2.1/32 to tor, and that is confirmed',
+  ])
+})
+
 const POOL = { 'metallb.io/address-pool': 'lan' }
 const CLASS = (loadBalancerClass: string) => ({ type: 'LoadBalancer', loadBalancerClass })
 const UNHANDLED_CASES: Readonly<{

@@ -15,7 +15,7 @@ const FILE_NAME = 'boot-delay-ended'
 type Now = Readonly<{ uptimeMs: number; wallMs: number }>
 
 /**
- * Returns null if the speaker needs no boot delay, because the boot was long ago or an earlier speaker has waited since.
+ * Returns null if the speaker needs no boot delay, because the boot was long ago or an earlier speaker has waited in this boot.
  * Otherwise it returns the function that records the end of the delay. Never throws: without the record, a restarted
  * speaker only waits again.
  */

@@ -51,8 +51,8 @@ export class BootDelay {
   markStarted(): void {
     if (!this.#timer) return
 
-    const isOnlyAnnouncer = this.#options.speakerList.view()?.speakers.size === 1
-    if (isOnlyAnnouncer) {
+    const isOnlySpeaker = this.#options.speakerList.view()?.speakers.size === 1
+    if (isOnlySpeaker) {
       this.#end()
       return
     }

@@ -191,6 +191,7 @@ export class ConfigurationStateReporter {
     this.#current = status
     const object = { kind: 'ConfigurationState', namespace, name: this.#name } as const
     const isDrained = this.#drained !== null // `kubectl metallb drain` may be waiting for this status.
-    write({ object, status, annotations: {} }, isUrgent || isDrained)
+    const hasBootDelay = findings.some(({ code }) => code === 'bootDelay') // Without it, `status --wait` would end too soon.
+    write({ object, status, annotations: {} }, isUrgent || isDrained || hasBootDelay)
   }
 }

@@ -73,15 +73,3 @@ for (const { name, hasMemberlist, announced, expected } of CASES) {
     assert.deepEqual([tracker.update(undrained), tracker.update(undrained)], [{ result: null }, null])
   })
 }
-
-test('DrainStatusTracker reports a drain only after the boot delay of another node, and keeps an earlier report', () => {
-  const options = { node: 'n1', log: createLog('none'), membership: {} }
-  const decisions = { layer2: new AnnounceDecisionLog(options, 'layer2'), bgp: new AnnounceDecisionLog(options, 'bgp') }
-  const tracker = new DrainStatusTracker(options, decisions)
-  const drained = buildClusterState({ nodes: [buildNode('n1'), buildNode('n2')] }, { drained: new Set(['n1']) })
-  const withBootDelay = (node: string) => ({ ...drained, bootDelays: new Map([[node, 0]]) })
-
-  assert.equal(tracker.update(withBootDelay('n2')), null)
-  assert.equal(tracker.update(withBootDelay('n1'))?.result?.status.remaining, 0)
-  assert.equal(tracker.update(withBootDelay('n2')), null)
-})

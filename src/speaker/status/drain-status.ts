@@ -62,10 +62,6 @@ export class DrainStatusTracker {
       return wasReported ? { result: null } : null
     }
 
-    // A node in its boot delay takes over only afterwards. Until then, this node may be the one that stands in for it.
-    const isAnotherNodeWaiting = cluster.bootDelays?.keys().some((node) => node !== this.#node)
-    if (isAnotherNodeWaiting) return null
-
     // Listing the Services is expensive, so it is skipped while the annotation and all decisions are unchanged.
     const annotation = cluster.model.nodes.get(this.#node)?.drain ?? ''
     const changeCounts = ANNOUNCE_PROTOCOLS.map((protocol) => this.#decisions[protocol].changeCount)
