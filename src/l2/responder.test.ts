@@ -434,6 +434,40 @@ test('L2Responder announces nothing when interfaces change and a bond keeps its 
   assert.deepEqual(sent(), [])
 })
 
+const ALB_BOND = link(1, { activeSlave: 5, isAlbBond: true })
+const ACTIVE_SLAVE = link(5, { hasMaster: true, master: 1 })
+const PASSIVE_SLAVE = link(6, { hasMaster: true, master: 1 })
+const UNPLUGGED_SLAVE = { ...PASSIVE_SLAVE, carrier: false }
+const PASSIVE_SLAVE_CASES = [
+  { change: 'loses its carrier', bond: ALB_BOND, before: [PASSIVE_SLAVE], after: [UNPLUGGED_SLAVE], expected: ROUND },
+  { change: 'is removed', bond: ALB_BOND, before: [PASSIVE_SLAVE], after: [], expected: ROUND },
+  { change: 'regains its carrier', bond: ALB_BOND, before: [UNPLUGGED_SLAVE], after: [PASSIVE_SLAVE], expected: [] },
+  {
+    change: 'loses its carrier',
+    bond: link(1, { activeSlave: 5 }),
+    before: [PASSIVE_SLAVE],
+    after: [UNPLUGGED_SLAVE],
+    expected: [],
+  },
+]
+for (const { change, bond, before, after, expected } of PASSIVE_SLAVE_CASES) {
+  const outcome = expected.length > 0 ? 'again' : 'nothing'
+  const mode = bond.isAlbBond ? 'a balance-alb' : 'an active-backup'
+
+  test(`L2Responder announces ${outcome} when the passive slave of ${mode} bond ${change}`, async () => {
+    const { responder, links, sent, nextTick, clock } = setUp([bond, ACTIVE_SLAVE, ...before])
+    responder.set('ns/s', [buildClaim()])
+    await nextTick()
+    clock.advance(9000)
+    sent()
+
+    links.replace([bond, ACTIVE_SLAVE, ...after])
+    await nextTick()
+
+    assert.deepEqual(sent(), expected)
+  })
+}
+
 test('L2Responder announces an address again on the interface to which it is restricted', async () => {
   const { responder, sent, nextTick, clock } = setUp([link(1), link(2)])
   responder.set('ns/s', [buildClaim()])

@@ -53,6 +53,8 @@ export type Link = Readonly<{
   isVrfMember?: boolean
   /** For a bond in a mode with one active slave, such as active-backup, the index of that slave. */
   activeSlave?: number
+  /** Whether the interface is a bond in the mode balance-alb, which receives on the MAC address of each slave. */
+  isAlbBond?: boolean
 }>
 
 /** Parameters of a route lookup, as in `ip route get`. */

@@ -32,6 +32,8 @@ const kind = (linkKind: string, memberOf = '') =>
 /** Encodes IFLA_LINKINFO whose IFLA_INFO_DATA has the attribute 2, which is IFLA_BOND_ACTIVE_SLAVE for a bond. */
 const kindWithData = (linkKind: string) =>
   attribute(18, attribute(1, textHex(linkKind)) + attribute(2, attribute(2, '03000000')))
+/** Encodes the IFLA_LINKINFO of a bond with IFLA_BOND_MODE. */
+const bondInMode = (mode: string) => attribute(18, attribute(1, textHex('bond')) + attribute(2, attribute(1, mode)))
 const linkMessage = (index: string, flags: string, attributes: string) => {
   const length = (32 + decodeHex(attributes).length).toString(16).padStart(2, '0')
   return `${header(`${length}000000`, '1000')} ${info('0100', index, flags)} ${attributes}`
@@ -70,6 +72,16 @@ const STACKED: Readonly<{ title: string; hex: string; expected: Link }>[] = [
     title: 'a bond with its active slave',
     hex: linkMessage('09000000', '43140100', `${named('bond0')}${MAC}${kindWithData('bond')}`),
     expected: { ...ETHERNET, index: 9, name: 'bond0', activeSlave: 3 },
+  },
+  {
+    title: 'a bond in the mode balance-alb',
+    hex: linkMessage('09000000', '43140100', `${named('bond0')}${MAC}${bondInMode('06')}`),
+    expected: { ...ETHERNET, index: 9, name: 'bond0', isAlbBond: true },
+  },
+  {
+    title: 'a bond in the mode balance-tlb as an ordinary Ethernet link',
+    hex: linkMessage('09000000', '43140100', `${named('bond0')}${MAC}${bondInMode('05')}`),
+    expected: { ...ETHERNET, index: 9, name: 'bond0' },
   },
   {
     title: 'no active slave for a link of another kind',

@@ -102,3 +102,25 @@ for (const ip of ['10.0.31.100', 'fd00:31::100']) {
     await waitForCondition('the switch knows the second port', () => hasLearned('port2.31'))
   })
 }
+
+const getMac = (link: string) => links.list().find(({ name }) => name === link)?.mac ?? assert.fail(link)
+
+test('the router learns another MAC address when the passive slave of a balance-alb bond loses its carrier', async () => {
+  const ip = '10.0.32.100'
+  await runOnLan(`ip link add switch up type bridge; ip address add 10.0.32.1/24 dev switch
+    for n in 1 2; do ip link set port$n master switch up; done`)
+  await runOnNode(`ip link add bond1 type bond mode balance-alb miimon 100
+    for n in 1 2; do ip link set eth$n down; ip link set eth$n master bond1; done
+    ip link set bond1 up; ip link set bond1 type bond active_slave eth1`)
+  responder.set('default/web', [{ ip, interfaces: ['bond1'] }])
+  await new Promise((resolve) => setTimeout(resolve, ANNOUNCEMENTS_MS))
+
+  // The bond gives its slaves to the neighbors in turn. Preset the router's cache, so that the turn does not matter.
+  await runOnLan(`ip neighbor replace ${ip} lladdr ${getMac('eth2')} dev switch nud stale`)
+
+  await runOnLan('ip link set port2 down')
+
+  await waitForCondition('the router has the MAC address of the remaining slave', async () => {
+    return (await runOnLan(`ip neighbor show ${ip}`)).includes(getMac('eth1'))
+  })
+})
