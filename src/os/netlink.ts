@@ -41,7 +41,9 @@ const ATTRIBUTE_TYPE_MASK = 0x3fff
 const LINK_INFO_KIND = 1
 const LINK_INFO_DATA = 2
 const LINK_INFO_SLAVE_KIND = 4
+const BOND_MODE = 1
 const BOND_ACTIVE_SLAVE = 2
+const BOND_MODE_ALB = 6
 const FLAG_REQUEST = 0x001
 const FLAG_DUMP = 0x300
 const FLAG_UP = 1 << 0
@@ -274,7 +276,8 @@ function decodeLink(bytes: Uint8Array): DecodedLink | undefined {
   const kind = decodeLinkKind(info.get(LINK_INFO_KIND))
   const masterKind = decodeLinkKind(info.get(LINK_INFO_SLAVE_KIND))
   const bondData = kind === 'bond' ? info.get(LINK_INFO_DATA) : undefined
-  const activeSlave = bondData ? readUint32(decodeNetlinkAttributes(bondData).get(BOND_ACTIVE_SLAVE)) : null
+  const bond = bondData && decodeNetlinkAttributes(bondData)
+  const activeSlave = readUint32(bond?.get(BOND_ACTIVE_SLAVE))
 
   // An interface index from another network namespace has no meaning in this one.
   const isParentInOtherNamespace = attributes.has(ATTRIBUTE_PARENT_NAMESPACE)
@@ -285,6 +288,7 @@ function decodeLink(bytes: Uint8Array): DecodedLink | undefined {
     ...(kind === 'vrf' && { isVrf: true }),
     ...(masterKind === 'vrf' && { isVrfMember: true }),
     ...(activeSlave !== null && { activeSlave }),
+    ...(bond?.get(BOND_MODE)?.[0] === BOND_MODE_ALB && { isAlbBond: true }),
     index: view.getInt32(IFINFOMSG.indexAt, LITTLE_ENDIAN),
     name: new TextDecoder().decode(name).replace(/\0.*$/s, ''),
     mac: isEthernet ? formatMac(address) : null,
