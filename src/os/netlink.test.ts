@@ -108,9 +108,9 @@ const STACKED: Readonly<{ title: string; hex: string; expected: Link }>[] = [
     expected: { ...ETHERNET, index: 5, name: 'eth0.5', hasMaster: true, master: 9 },
   },
   {
-    title: 'a macvlan link',
+    title: 'a macvlan link with its parent',
     hex: linkMessage('06000000', '43100100', `${named('mv0')}${MAC}${ON_LINK_2}${kind('macvlan')}`),
-    expected: { ...ETHERNET, index: 6, name: 'mv0' },
+    expected: { ...ETHERNET, index: 6, name: 'mv0', macvlanParent: 2 },
   },
   {
     title: 'a VRF member with its master',

@@ -13,6 +13,7 @@ import { disableChecksumOffload } from '../../framework/netns/checksum-offload.t
 import { run } from '../../framework/netns/run-command.ts'
 import { getSandboxDirectory } from '../../framework/netns/sandbox.ts'
 import {
+  applyNftScript,
   buildAddressCommands,
   buildForwardingNetwork,
   buildNetnsCommand,
@@ -43,8 +44,9 @@ const NODES = [1, 2] as const
  * - `symmetric`: all traffic uses `uplink`, and the reverse path filter is strict.
  * - `transit`: the nodes share no subnet on `uplink`, so forwarded packets use `mgmt`.
  * - `asymmetric`: the default route uses a third interface.
+ * - `macvlan`: the addresses are also advertised on a macvlan of `uplink`, to which the router sends.
  */
-type Topology = 'symmetric' | 'transit' | 'asymmetric'
+type Topology = 'symmetric' | 'transit' | 'asymmetric' | 'macvlan'
 
 /** Desired cluster state: the Service that has the addresses, the nodes of its Pods, and the drained node. */
 type ClusterState = Readonly<{ service: string; pods: readonly number[]; drained?: number }>
@@ -77,10 +79,13 @@ function writeManifests({ service, pods, drained }: ClusterState): void {
 
 /** Waits until the router's neighbor cache sends both addresses to the node. */
 async function waitForOwner(node: number): Promise<void> {
-  const mac = (await run(buildNetnsCommand(`node-${node}`, 'cat', '/sys/class/net/uplink/address'))).trim()
+  const links = await run(['ip', '-n', `node-${node}`, 'link'])
+  const macs = links.match(/(?<=link\/ether )\S+/g) ?? []
+  const leadsToNode = (line: string) => macs.some((mac) => line.includes(mac))
+
   await waitForCondition(`the router sends both addresses to node-${node}`, async () => {
     const lines = (await run(['ip', '-n', 'router', 'neighbor'])).split('\n')
-    return SERVICE_IPS.every((address) => lines.some((line) => line.startsWith(`${address} `) && line.includes(mac)))
+    return SERVICE_IPS.every((address) => lines.some((line) => line.startsWith(`${address} `) && leadsToNode(line)))
   })
 }
 
@@ -111,6 +116,30 @@ async function addRoutedNetwork(
   ])
 }
 
+const getMacvlanMac = (node: number) => `02:00:00:00:01:0${node}`
+
+/** Gives each node a macvlan on which it announces too, and makes the router ignore the announcements of `uplink`. */
+async function addMacvlans(): Promise<void> {
+  for (const node of NODES) {
+    await runIpBatch(`node-${node}`, [
+      `link add shim link uplink address ${getMacvlanMac(node)} up type macvlan mode bridge`,
+      `address add 10.0.0.10${node}/32 dev shim`,
+      'route add 192.0.2.0/24 dev uplink',
+      'route add 2001:db8:80::/64 dev uplink',
+    ])
+  }
+  writeFileSync(join(MANIFESTS, 'shim.json'), JSON.stringify(buildL2Advertisement('shim', { interfaces: ['shim'] })))
+
+  // Older versions of nft have no name for the target of a neighbor advertisement, so its prefix is matched by offset.
+  const hook = 'type filter hook input priority 0'
+  const dropOthers = `!= { ${NODES.map(getMacvlanMac).join()} } drop`
+  await applyNftScript(
+    'router',
+    `table arp macvlans { chain input { ${hook}; arp saddr ip ${SERVICE_IPS[0]} arp saddr ether ${dropOthers}; }; }
+    table ip6 macvlans { chain input { ${hook}; icmpv6 type nd-neighbor-advert @th,64,32 0x20010db8 ether saddr ${dropOthers}; }; }`,
+  )
+}
+
 async function startCluster(t: TestContext, topology: Topology): Promise<void> {
   const agents = await buildForwardingNetwork()
   t.after(stopForwardingFixture)
@@ -126,6 +155,7 @@ async function startCluster(t: TestContext, topology: Topology): Promise<void> {
   }
   await disableChecksumOffload()
   mkdirSync(MANIFESTS)
+  if (topology === 'macvlan') await addMacvlans()
   writeManifests({ service: 'old', pods: [1] })
   await Promise.all(
     NODES.map(async (node) => {

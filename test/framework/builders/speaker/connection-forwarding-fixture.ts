@@ -54,7 +54,10 @@ const IDLE_BGP_ANNOUNCER: BgpAnnouncer = {
 }
 
 export type ForwardingFixtureOptions = Partial<
-  Pick<ForwardingRuleSyncOptions, 'clock' | 'isForwardingEnabled' | 'rejectsUnusedPorts' | 'reachability'> & {
+  Pick<
+    ForwardingRuleSyncOptions,
+    'clock' | 'isForwardingEnabled' | 'rejectsUnusedPorts' | 'reachability' | 'excludeInterfaces'
+  > & {
     /** Creates further features of the nftables agent. */
     createFeatures(node: Readonly<{ links: SimLinks; responder: L2Responder; log: Log }>): readonly NftablesFeature[]
   }
@@ -85,11 +88,11 @@ export function createForwardingFixture(
     isForwardingEnabled: true,
     rejectsUnusedPorts: true,
     reachability: null,
+    excludeInterfaces: [],
     ...overrides,
     rules,
     restrictLinks: (key, restrictions) => responder.restrict(key, restrictions),
     links,
-    excludeInterfaces: [],
     kernel,
     clock,
   })
