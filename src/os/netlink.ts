@@ -280,11 +280,12 @@ function decodeLink(bytes: Uint8Array): DecodedLink | undefined {
   const activeSlave = readUint32(bond?.get(BOND_ACTIVE_SLAVE))
 
   // An interface index from another network namespace has no meaning in this one.
-  const isParentInOtherNamespace = attributes.has(ATTRIBUTE_PARENT_NAMESPACE)
+  const parent = attributes.has(ATTRIBUTE_PARENT_NAMESPACE) ? null : readUint32(attributes.get(ATTRIBUTE_PARENT))
 
   return {
     kind,
-    parent: isParentInOtherNamespace ? null : readUint32(attributes.get(ATTRIBUTE_PARENT)),
+    parent,
+    ...(kind === 'macvlan' && parent !== null && { macvlanParent: parent }),
     ...(kind === 'vrf' && { isVrf: true }),
     ...(masterKind === 'vrf' && { isVrfMember: true }),
     ...(activeSlave !== null && { activeSlave }),

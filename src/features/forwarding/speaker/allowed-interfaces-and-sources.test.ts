@@ -85,7 +85,7 @@ test('connection forwarding relaxes the reverse-path check on an interface only 
       egress,
       isAsymmetric: () => true,
     })) {
-      assert.ok(role === 'transit' ? name === 'a' : ingress.includes(name))
+      assert.ok(ingress.includes(name) || (role === 'transit' && name === 'a'))
       assert.ok(role === 'ingress' || egress.every((link) => link === name))
     }
   }

@@ -16,7 +16,7 @@ export type ForwardingTopologyTrackerOptions = Readonly<{
   excludeInterfaces: readonly InterfaceNamePattern[]
   /** Reads the settings of this node's kernel. */
   kernel: Readonly<{ isStrict(link: string): boolean; defaultLink(): string | null }>
-  /** Called when `published`, `defaultLink` or a result of `isAsymmetric` changes. */
+  /** Called when `published`, `defaultLink` or a result of `isAsymmetric` or `isStrict` changes. */
   onChange(): void
 }>
 
@@ -30,7 +30,7 @@ export class ForwardingTopologyTracker {
   defaultLink: string | null = null
   readonly #options: ForwardingTopologyTrackerOptions
   /**
-   * Whether rp_filter is strict, by interface. Holds only the interfaces passed to `isAsymmetric`, because Pods add
+   * Whether rp_filter is strict, by interface. Holds only the interfaces passed to `isStrict`, because Pods add
    * many others.
    */
   readonly #strictLinks = new Map<string, boolean>()
@@ -50,10 +50,14 @@ export class ForwardingTopologyTracker {
    */
   isAsymmetric(link: string): boolean {
     if (this.defaultLink === null || this.defaultLink === link) return false
+    return !this.isStrict(link)
+  }
 
+  /** Returns whether the rp_filter of `link` is strict. */
+  isStrict(link: string): boolean {
     const isStrict = this.#strictLinks.get(link) ?? this.#options.kernel.isStrict(link)
     this.#strictLinks.set(link, isStrict)
-    return !isStrict
+    return isStrict
   }
 
   /**
@@ -90,7 +94,7 @@ export class ForwardingTopologyTracker {
       ...(filteredAddresses.length > 0 && { filteredAddresses }),
     })
 
-    // Drop the rp_filter settings that `isAsymmetric` has cached if one of them is outdated.
+    // Drop the rp_filter settings that `isStrict` has cached if one of them is outdated.
     const hasFilterChanged = this.#strictLinks
       .entries()
       .some(([link, wasStrict]) => kernel.isStrict(link) !== wasStrict)
