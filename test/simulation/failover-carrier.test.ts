@@ -144,7 +144,7 @@ test('a speaker that starts without carrier joins within 100 ms of its return', 
   assert.deepEqual([cluster.listOwnedAddresses(node), cluster.findOwnershipViolations()], [own, []])
 })
 
-test('the node of a single-node cluster announces as soon as its carrier returns', async () => {
+test('the node of a single-node cluster answers as soon as its carrier returns', async () => {
   const cluster = await SimSpeakerCluster.startAll({ nodes: 1 })
   cluster.setLinks(cluster.getNode(0), [UNPLUGGED])
   await cluster.advance(5000)
@@ -159,7 +159,7 @@ const SURVIVORS = [
   { title: 'before its outage, although it is drained', diesBefore: true, isDrained: true },
 ]
 for (const { title, diesBefore, isDrained } of SURVIVORS) {
-  test(`the last surviving node announces every address 2.5 s after its carrier returns if its peers died ${title}`, async () => {
+  test(`the last surviving node answers for every address 2.5 s after its carrier returns if its peers died ${title}`, async () => {
     const cluster = await SimSpeakerCluster.startAll(THREE_NODES)
     const node = cluster.getNode(0)
     cluster.setDrained(0, isDrained)
@@ -174,7 +174,7 @@ for (const { title, diesBefore, isDrained } of SURVIVORS) {
   })
 }
 
-test('without a gateway, the last surviving node announces its addresses at once, and all 5 s after its carrier returns', async () => {
+test('without a gateway, the last surviving node answers for its addresses at once, and for all 5 s after its carrier returns', async () => {
   const cluster = await SimSpeakerCluster.startAll(THREE_NODES)
   const node = cluster.getNode(0)
   const own = cluster.listOwnedAddresses(node)
@@ -288,7 +288,7 @@ test('with a direct cable for memberlist traffic, the survivor takes over within
   assert.deepEqual([cluster.listOwnedAddresses(node), cluster.findOwnershipViolations()], [own, []])
 })
 
-test('a node whose only peer was dead before a link flap announces as soon as its carrier returns', async () => {
+test('a node whose only peer was dead before a link flap answers as soon as its carrier returns', async () => {
   const cluster = await SimSpeakerCluster.startAll({ nodes: 2 })
   const node = cluster.getNode(0)
   cluster.crash(cluster.getNode(1))
@@ -365,7 +365,7 @@ test('with --l2-failback, every address stays on its node while the restarted sw
   assert.deepEqual(cluster.findOwnershipViolations(), [])
 })
 
-test('the last survivor announces every address when only its client-facing link returns', async () => {
+test('the last survivor answers for every address when only its client-facing link returns', async () => {
   const cluster = await SimSpeakerCluster.startAll({ nodes: 2 }, { links: TWO_NICS })
   const node = cluster.getNode(0)
   unplug(cluster, node, [UNPLUGGED, { ...CLIENT_LINK, carrier: false }])
