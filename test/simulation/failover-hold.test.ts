@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Tests that a speaker announces no address that belongs to a peer: after its carrier returns, and during a drain. */
+/** Tests that a speaker announces no address that belongs to a peer: around a loss of carrier, and during a drain. */
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import { HANDOVER_MS } from '../../src/speaker/layer2/drain.ts'
@@ -64,6 +64,70 @@ for (const { name, links, linksDuringReset } of [
     assert.deepEqual(announced, new Set(own))
   })
 }
+
+/** Pulls the cable that connects a node to its peers. Its second link still reaches the clients. */
+function pullClusterCable(cluster: SimSpeakerCluster, node: SimSpeakerNode): void {
+  cluster.isolate(node)
+  cluster.setLinks(node, [NO_CARRIER, SECOND_LINK])
+}
+
+test('one of three nodes announces nothing while its link to the cluster has no carrier, but keeps answering', async () => {
+  const cluster = await startQuietCluster(3, ['eth0', SECOND_LINK])
+  const node = cluster.getNode(0)
+  const own = cluster.listOwnedAddresses(node)
+  const announced = recordAnnouncements(node)
+
+  pullClusterCable(cluster, node)
+  await cluster.advance(90_000)
+  assert.deepEqual(announced, new Set())
+  assert.deepEqual(cluster.listOwnedAddresses(node), cluster.ips)
+
+  cluster.network.heal()
+  cluster.setLinks(node, ['eth0', SECOND_LINK])
+  await cluster.advance(2000)
+  assert.deepEqual(announced, new Set(own))
+})
+
+test('a speaker that starts while its link to a cluster of three has no carrier announces nothing', async () => {
+  const cluster = await startQuietCluster(3, ['eth0', SECOND_LINK])
+  cluster.crash(cluster.getNode(0))
+  const node = await cluster.addSpeaker(0, { ...FAST_DETECTOR, links: [NO_CARRIER, SECOND_LINK] })
+  const announced = recordAnnouncements(node)
+
+  cluster.isolate(node)
+  await cluster.runUntilSettled(node.speaker.start())
+  await cluster.advance(30_000)
+
+  assert.deepEqual(announced, new Set())
+  assert.deepEqual(cluster.listOwnedAddresses(node), cluster.ips)
+})
+
+test('one of two nodes announces the addresses of its dead peer, although the cable between them has no carrier', async () => {
+  const cluster = await startQuietCluster(2, ['eth0', SECOND_LINK])
+  const node = cluster.getNode(0)
+  const addressesOfPeer = new Set(cluster.listOwnedAddresses(cluster.getNode(1)))
+  const announced = recordAnnouncements(node)
+
+  cluster.crash(cluster.getNode(1))
+  pullClusterCable(cluster, node)
+  await cluster.advance(7000)
+
+  assert.deepEqual(addressesOfPeer.difference(announced), new Set())
+})
+
+test('a node whose link to the cluster has no carrier announces once only two Nodes are left', async () => {
+  const cluster = await startQuietCluster(3, ['eth0', SECOND_LINK])
+  const node = cluster.getNode(0)
+  for (const peer of cluster.nodes.slice(1)) cluster.crash(peer)
+  pullClusterCable(cluster, node)
+  await cluster.advance(30_000)
+
+  const announced = recordAnnouncements(node)
+  cluster.api.delete('Node', '', cluster.getNode(2).name)
+  await cluster.advance(3000)
+
+  assert.deepEqual(announced, new Set(cluster.ips))
+})
 
 test('a node whose carrier returns does not announce the addresses of a peer that has joined meanwhile', async () => {
   const cluster = new SimSpeakerCluster({ nodes: 3, services: 40 })
