@@ -13,6 +13,8 @@ export type FaultKind =
   | 'blackholed'
   /** It reaches the router, but not all of its peers. */
   | 'partitioned'
+  /** Its link to the peers has no carrier, and it knows that this is no direct cable. The router is on another link. */
+  | 'clusterLinkDown'
   /** Any other fault, such as a drain or a failed health check. The speaker stays in contact with its peers. */
   | 'degraded'
 

@@ -31,7 +31,10 @@ function findFault(cluster: Layer2Cluster, host: Host): FaultKind | null {
   if (state === 'paused') return 'paused'
   if (state !== 'running') return 'stopped'
 
-  // With two links, a fault between the speakers is a partition, whatever the state of the clients' link is.
+  const isClusterLinkDown = !conditions.hasCarrier && cluster.setup.linkCount === 2
+  if (isClusterLinkDown && knowsOfThirdNode(cluster, host)) return 'clusterLinkDown'
+
+  // With two links, any other fault between the speakers is a partition, whatever the state of the clients' link is.
   const isCutOffFromPeers = !conditions.hasCarrier || cluster.network.hasFault(host)
   if (isCutOffFromPeers && cluster.setup.linkCount === 2) return 'partitioned'
 
@@ -42,6 +45,12 @@ function findFault(cluster: Layer2Cluster, host: Host): FaultKind | null {
   const hasForwardingChanged = conditions.forwardsConnections !== isForwardingConfigured(host.index, cluster.setup)
   const isDegraded = conditions.isDrained || !conditions.isHealthy || !conditions.reachesApiServer
   return isDegraded || hasForwardingChanged ? 'degraded' : null
+}
+
+function knowsOfThirdNode({ hosts }: Layer2Cluster, { hasMissedNewNode }: Host): boolean {
+  const nodeObjects = hosts.filter(({ conditions }) => conditions.node !== 'absent')
+
+  return nodeObjects.length > 2 && !hasMissedNewNode
 }
 
 function listPendingFailovers(cluster: Layer2Cluster): Failover<Host>[] {
