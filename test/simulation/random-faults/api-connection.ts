@@ -22,6 +22,11 @@ export class ApiConnection {
     }
   }
 
+  /** Whether a request or a watch event is waiting for the connection. */
+  get isBehind(): boolean {
+    return this.#waiting.length > 0
+  }
+
   setConnected(isConnected: boolean): void {
     this.#isConnected = isConnected
     if (!isConnected) return

@@ -13,6 +13,9 @@ export function buildControlPlaneMonitorRules(cluster: ControlPlaneCluster): Mon
     hasDelayedFailback: true,
     findFault: (node) => findFault(cluster, node),
     listPendingFailovers: () => listPendingFailovers(cluster),
+    // A node without etcd's quorum turns passive, and then announces nothing.
+    findFailoverException: () =>
+      cluster.nodes.every(({ quorumLostMs }) => quorumLostMs !== null) ? 'failover without a quorum' : null,
     // The VIP has no preferred owner, so it never has a reason to leave a node without a fault.
     isHarmful: () => true,
   }

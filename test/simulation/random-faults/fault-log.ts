@@ -15,12 +15,14 @@ export type FaultKind =
   | 'partitioned'
   /** Its link to the peers has no carrier, and it knows that this is no direct cable. The router is on another link. */
   | 'clusterLinkDown'
-  /** Any other fault, such as a drain or a failed health check. The speaker stays in contact with its peers. */
+  /** It is drained, and has no other fault. */
+  | 'drained'
+  /** Any other fault, such as a failed health check. The speaker stays in contact with its peers. */
   | 'degraded'
 
 /** Returns whether a fault interrupts the contact between a speaker and its peers or its clients. */
 export function isOutage(kind: FaultKind | null): boolean {
-  return kind !== null && kind !== 'degraded'
+  return kind !== null && kind !== 'drained' && kind !== 'degraded'
 }
 
 /** `endMs` is Infinity while the fault lasts. */

@@ -18,6 +18,7 @@ export function buildLayer2MonitorRules(cluster: Layer2Cluster): MonitorRules<Ho
     hasDelayedFailback: cluster.setup.failback !== 0,
     findFault: (host) => findFault(cluster, host),
     listPendingFailovers: () => listPendingFailovers(cluster),
+    findFailoverException: (from) => findFailoverException(cluster, from),
     isHarmful: (move, faults) => isHarmful(cluster, move, faults),
     haveDifferentKeys: (a, b) => a.key !== b.key,
   }
@@ -43,8 +44,10 @@ function findFault(cluster: Layer2Cluster, host: Host): FaultKind | null {
   if (isCutOffFromPeers) return 'partitioned'
 
   const hasForwardingChanged = conditions.forwardsConnections !== isForwardingConfigured(host.index, cluster.setup)
-  const isDegraded = conditions.isDrained || !conditions.isHealthy || !conditions.reachesApiServer
-  return isDegraded || hasForwardingChanged ? 'degraded' : null
+  const isDegraded = !conditions.isHealthy || !conditions.reachesApiServer
+  if (isDegraded || hasForwardingChanged) return 'degraded'
+
+  return conditions.isDrained ? 'drained' : null
 }
 
 function knowsOfThirdNode({ hosts }: Layer2Cluster, { hasMissedNewNode }: Host): boolean {
@@ -74,6 +77,15 @@ function getFailoverLimitMs({ state, conditions }: Host): number {
   if (state === 'stopping') return HANDOVER_MS
 
   return conditions.forwardsConnections ? FAST_FAILOVER_MS : FAILOVER_WITH_GRACE_MS
+}
+
+function findFailoverException(cluster: Layer2Cluster, from: Host): string | null {
+  const successors = cluster.nodes.filter((host) => host.state === 'running' && cluster.isReachableFromRouter(host))
+
+  // A speaker with another key has never seen the failed node as a member, so it does not notice the failure.
+  if (successors.some(({ key }) => key !== from.key)) return 'failover during a key change'
+
+  return successors.some(({ api }) => api?.isBehind) ? 'successor with outdated objects' : null
 }
 
 /**

@@ -26,12 +26,18 @@ export type MonitorRules<Node extends Machine> = Readonly<{
   listPendingFailovers(): readonly Failover<Node>[]
   /** Returns whether `from` should have kept the address, provided that it has had no fault. */
   isHarmful(move: Move<Node>, faults: FaultLog): boolean
+  /** Returns the exception that explains why no node takes over from a failed one, or null if none does. */
+  findFailoverException(from: Node): string | null
   /** Returns whether two speakers cannot read each other's gossip. */
   haveDifferentKeys?(a: Node, b: Node): boolean
 }>
 
 /** A fault can still delay a failover for this long after its end. */
 export const AFTERMATH_MS = 10_000
+/** The time for a failover beside another fault. */
+const LATE_FAILOVER_MS = 10_000
+/** A partition or a silent link can hide a failure from the successor, or its announcements from the router. */
+const NETWORK_FAULTS: ReadonlySet<FaultKind> = new Set(['partitioned', 'clusterLinkDown', 'blackholed'])
 /** The five rounds of an announcement end within this time. */
 const ROUNDS_MS = 5500
 
@@ -90,16 +96,65 @@ export class RouterMonitor<Node extends Machine> {
     const { clock, recordException } = this.#context
     const failedMs = clock.monotonicMs()
 
-    return clock.after(limitMs, () => {
-      // A card that hangs and then loses its carrier in a reset has only one fault.
-      const isThisFault = ({ machine, kind, beginMs }: FaultPeriod) =>
-        machine === from && (beginMs === failedMs || (beginMs > failedMs && kind === 'unplugged'))
+    const checkDeadline = (): void => {
+      const nowMs = clock.monotonicMs()
+      const message = `the router still sends ${ip} to ${from.name}, which failed ${Math.round(nowMs - failedMs)} ms ago`
+      const otherFaults = this.#listOtherFaults(from, failedMs)
+      assert.ok(otherFaults.length > 0, message)
 
-      const isOnlyFault = this.#faults.listSince(failedMs - AFTERMATH_MS).every(isThisFault)
-      assert.ok(!isOnlyFault, `the router still sends ${ip} to ${from.name}, which failed ${limitMs} ms ago`)
+      const exception = this.#findFailoverException(from, otherFaults)
+      if (exception) {
+        recordException(exception)
+        return
+      }
+
+      // If the successor fails before it has taken over, the detection begins again.
+      const outages = otherFaults.filter(({ machine, kind }) => machine !== from && isOutage(kind))
+      const lastFailureMs = Math.max(failedMs, ...outages.map(({ beginMs }) => beginMs))
+      const remainingMs = Math.round(lastFailureMs + LATE_FAILOVER_MS - nowMs)
+      assert.ok(remainingMs > 0, message)
 
       recordException('late failover beside another fault')
-    })
+      timer = clock.after(remainingMs, checkDeadline)
+    }
+
+    let timer = clock.after(limitMs, checkDeadline)
+    return { cancel: () => timer.cancel() }
+  }
+
+  /** Returns the faults that may have delayed the failover from a node that failed at `failedMs`. */
+  #listOtherFaults(from: Node, failedMs: number): readonly FaultPeriod[] {
+    // A card that hangs and then loses its carrier in a reset has only one fault.
+    const isThisFault = ({ machine, kind, beginMs }: FaultPeriod) =>
+      machine === from && (beginMs === failedMs || (beginMs > failedMs && kind === 'unplugged'))
+
+    // All speakers know of an old drain or death. Its end is news to them, unless that end is this failure.
+    const isSettled = ({ kind, beginMs, endMs }: FaultPeriod) =>
+      (kind === 'drained' || kind === 'stopped') &&
+      beginMs < failedMs - PERIODIC_REPAIR_MS &&
+      (endMs === Infinity || endMs === failedMs)
+
+    return this.#faults.listSince(failedMs - AFTERMATH_MS).filter((fault) => !isThisFault(fault) && !isSettled(fault))
+  }
+
+  /** Returns the exception that lifts the time limit of a failover, or null if none does. */
+  #findFailoverException(from: Node, otherFaults: readonly FaultPeriod[]): string | null {
+    if (otherFaults.some(({ kind }) => NETWORK_FAULTS.has(kind))) return 'failover beside a network fault'
+
+    // BFD decides nothing about a paused speaker, or for one that has just resumed. That leaves it to the memberlist.
+    const hasPause = otherFaults.some(({ kind }) => kind === 'paused')
+    if (hasPause && this.#lacksConfirmations()) return 'unconfirmed suspicion'
+
+    return this.#rules.findFailoverException(from)
+  }
+
+  /** From four members on, a suspicion lasts up to 24 s, unless two further members confirm it. */
+  #lacksConfirmations(): boolean {
+    const { machines, findFault } = this.#rules
+    const failed = machines.filter((machine) => isOutage(findFault(machine)))
+    const working = machines.filter((machine) => machine.state === 'running' && !failed.includes(machine))
+
+    return working.length < 3 && working.length + failed.length >= 4
   }
 
   /** No harm to bystanders. */
