@@ -38,6 +38,8 @@ export const AFTERMATH_MS = 10_000
 const LATE_FAILOVER_MS = 10_000
 /** A partition or a silent link can hide a failure from the successor, or its announcements from the router. */
 const NETWORK_FAULTS: ReadonlySet<FaultKind> = new Set(['partitioned', 'clusterLinkDown', 'blackholed'])
+/** After a partition has healed, its sides find each other within this time. */
+const SPLIT_BRAIN_MS = 5000
 /** The five rounds of an announcement end within this time. */
 const ROUNDS_MS = 5500
 
@@ -175,8 +177,7 @@ export class RouterMonitor<Node extends Machine> {
     const hasNewOwnerHad = (wanted: FaultKind, withinMs: number) =>
       this.#faults.listSince(nowMs - withinMs).some(({ machine, kind }) => machine === to && kind === wanted)
 
-    // The sides of a split brain may need the periodic join to find each other.
-    const isPartitioned = hasNewOwnerHad('partitioned', PERIODIC_REPAIR_MS)
+    const isPartitioned = hasNewOwnerHad('partitioned', SPLIT_BRAIN_MS)
     if (isPartitioned || this.#rules.haveDifferentKeys?.(from, to)) return 'split brain'
 
     // Nothing tells a node that its link passes frames again, so it finishes the rounds that it began while alone. A
