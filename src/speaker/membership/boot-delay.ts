@@ -7,6 +7,7 @@ import { createFinding, type Finding } from '../../diagnostics/finding.ts'
 import type { Clock, Timer } from '../../lib/clock.ts'
 import type { Log } from '../../lib/log.ts'
 import { formatTime } from '../../lib/time-format.ts'
+import type { MemberlistLink } from './memberlist-link.ts'
 import type { SpeakerList } from './speaker-list.ts'
 
 export const BOOT_DELAY_MS = 30_000
@@ -14,6 +15,7 @@ export const BOOT_DELAY_MS = 30_000
 export type BootDelayOptions = Readonly<{
   node: string
   speakerList: Pick<SpeakerList, 'updateMetadata' | 'view'>
+  link: Pick<MemberlistLink, 'state'>
   clock: Clock
   log: Log
   /** Called when the delay is over, or has turned out to be needless. */
@@ -51,13 +53,14 @@ export class BootDelay {
   markStarted(): void {
     if (!this.#timer) return
 
-    const isOnlySpeaker = this.#options.speakerList.view()?.speakers.size === 1
+    // Without a carrier, this node cannot tell whether there are other speakers.
+    const { node, speakerList, link, log } = this.#options
+    const isOnlySpeaker = speakerList.view()?.speakers.size === 1 && link.state === 'up'
     if (isOnlySpeaker) {
       this.#end()
       return
     }
 
-    const { node, log } = this.#options
     const message = `Node ${node} has just booted, and waits for its Pod network until ${formatTime(this.#endMs)}. Meanwhile, it announces only what no other node can.`
     log.info(message, { code: 'bootDelay' })
     this.#report([createFinding('bootDelay', message)])
