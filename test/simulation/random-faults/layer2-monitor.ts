@@ -10,6 +10,8 @@ const FAST_FAILOVER_MS = 750
 const FAILOVER_WITH_GRACE_MS = 5250
 /** A stopping speaker answers for at least this long, so its successor must have taken over by then. */
 const HANDOVER_MS = 500
+/** The rate limit of a speaker's repeated announcements. */
+const REANNOUNCE_INTERVAL_MS = 30_000
 
 export function buildLayer2MonitorRules(cluster: Layer2Cluster): MonitorRules<Host> {
   return {
@@ -84,6 +86,10 @@ function findFailoverException(cluster: Layer2Cluster, from: Host): string | nul
 
   // A speaker with another key has never seen the failed node as a member, so it does not notice the failure.
   if (successors.some(({ key }) => key !== from.key)) return 'failover during a key change'
+
+  // The router may still have an entry from the time of the different keys, and its correction is rate-limited.
+  const hasNewKey = cluster.clock.monotonicMs() - from.keyChangedMs < REANNOUNCE_INTERVAL_MS
+  if (hasNewKey) return 'failover during a key change'
 
   return successors.some(({ api }) => api?.isBehind) ? 'successor with outdated objects' : null
 }

@@ -174,10 +174,12 @@ export class RouterMonitor<Node extends Machine> {
 
   #findException({ from, to }: Move<Node>): string | null {
     const nowMs = this.#context.clock.monotonicMs()
-    const hasNewOwnerHad = (wanted: FaultKind, withinMs: number) =>
-      this.#faults.listSince(nowMs - withinMs).some(({ machine, kind }) => machine === to && kind === wanted)
+    const findFault = (wanted: FaultKind, sinceMs: number) =>
+      this.#faults.listByMachine(to).find(({ kind, endMs }) => kind === wanted && endMs > sinceMs)
 
-    const isPartitioned = hasNewOwnerHad('partitioned', SPLIT_BRAIN_MS)
+    // A paused speaker finds no peer, so the time after a partition stands still during its pause.
+    const pause = findFault('paused', nowMs - SPLIT_BRAIN_MS)
+    const isPartitioned = findFault('partitioned', (pause?.beginMs ?? nowMs) - SPLIT_BRAIN_MS) !== undefined
     if (isPartitioned || this.#rules.haveDifferentKeys?.(from, to)) return 'split brain'
 
     // Nothing tells a node that its link passes frames again, so it finishes the rounds that it began while alone. A
