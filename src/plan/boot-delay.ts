@@ -2,15 +2,19 @@
 /** Ranks the nodes that have just booted below those that can serve (docs/concepts/election.md#boot-delay). */
 import type { ClusterState } from './planner-input.ts'
 
-/** Follows the name of a node that is in its boot delay. */
+/** In a message, this phrase follows the name of a node that is in its boot delay. */
 export const BOOT_DELAY_PHRASE = 'has just booted'
 
-/** This exceeds the summed penalties of a node that can serve, such as a drained one. Those of defects begin at 16. */
+/**
+ * This exceeds the summed penalties of any node that can serve, such as a drained one. It is below the penalty for any
+ * defect, which is at least 16 (see `PENALTIES` in bgp.ts and eligibility.ts).
+ */
 const BOOT_DELAY_PENALTY = 8
 
 /**
- * Returns a node's penalty for its boot delay, or 0 if it has none. It includes a fraction below 1, which prefers the
- * node whose delay ends first. Without it, an address could move to a later node, and back when the first delay ends.
+ * Returns a node's penalty for its boot delay, or 0 if it has none. The penalty includes a fraction below 1, so that
+ * the node whose delay ends first wins. Otherwise an address could move to a node that booted later, and back when the
+ * first delay ends.
  */
 export function getBootDelayPenalty(node: string, { bootDelays }: ClusterState): number {
   const position = bootDelays?.get(node)

@@ -63,7 +63,8 @@ export class RandomDisruptionRunner {
     if (this.#unrouted !== null) await this.#reroute()
     await this.#recovery
 
-    // The node takes its addresses back in this time. Until its end, a rollout would also withdraw the node's routes.
+    // The node takes its addresses back during this wait. A rollout before the end of the wait would start another boot
+    // delay, which withdraws the node's routes.
     await this.#outage?.node.waitUntilBootIsPast()
   }
 

@@ -24,7 +24,7 @@ async function reboot(
   return await cluster.restart(number, settings)
 }
 
-/** Returns a list that always has the messages of the node's findings about its boot delay. */
+/** Returns the messages of the node's findings about its boot delay, in an array that is kept up to date. */
 function watchFindings({ membership }: SimSpeakerNode): readonly string[] {
   const messages: string[] = []
   membership.bootDelay?.onFindings((findings) =>

@@ -71,7 +71,7 @@ function pullClusterCable(cluster: SimSpeakerCluster, node: SimSpeakerNode): voi
   cluster.setLinks(node, [NO_CARRIER, SECOND_LINK])
 }
 
-test('one of three nodes announces nothing while its link to the cluster has no carrier, but keeps answering', async () => {
+test('one of three nodes answers but does not announce while its link to the cluster has no carrier', async () => {
   const cluster = await startQuietCluster(3, ['eth0', SECOND_LINK])
   const node = cluster.getNode(0)
   const own = cluster.listOwnedAddresses(node)
@@ -102,7 +102,7 @@ test('a speaker that starts while its link to a cluster of three has no carrier 
   assert.deepEqual(cluster.listOwnedAddresses(node), cluster.ips)
 })
 
-test('one of two nodes announces the addresses of its dead peer, although the cable between them has no carrier', async () => {
+test("one of two nodes announces its dead peer's addresses, although their link has no carrier", async () => {
   const cluster = await startQuietCluster(2, ['eth0', SECOND_LINK])
   const node = cluster.getNode(0)
   const addressesOfPeer = new Set(cluster.listOwnedAddresses(cluster.getNode(1)))
@@ -115,7 +115,7 @@ test('one of two nodes announces the addresses of its dead peer, although the ca
   assert.deepEqual(addressesOfPeer.difference(announced), new Set())
 })
 
-test('a node whose link to the cluster has no carrier announces once only two Nodes are left', async () => {
+test('a node whose link to the cluster has no carrier announces when only two Nodes are left', async () => {
   const cluster = await startQuietCluster(3, ['eth0', SECOND_LINK])
   const node = cluster.getNode(0)
   for (const peer of cluster.nodes.slice(1)) cluster.crash(peer)

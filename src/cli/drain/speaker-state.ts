@@ -68,7 +68,7 @@ export async function requireSpeakerState(cluster: Cluster, node: string): Promi
   )
 }
 
-/** Returns for each node that has a speaker whether that speaker reports a finding. Throws KubeError. */
+/** Returns for each node that has a speaker whether that speaker reports the finding `code`. Throws KubeError. */
 export async function readFindingByNode(
   cluster: Cluster,
   code: FixedSeverityCode,

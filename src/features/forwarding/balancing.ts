@@ -88,8 +88,8 @@ export function findBalancingTargets(
   const assigned = resolveAssignedAddresses(service, state.model)
   if (!assigned.ok) return new Set()
 
-  // Failback and the boot delay only postpone announcing, so they are ignored. `draining` is ignored because it is about
-  // this speaker, whereas all nodes must find the same targets.
+  // Failback and the boot delay only postpone announcing, so they are ignored. `draining` is ignored because it is
+  // about this speaker, whereas all nodes must find the same targets.
   const clusterState = { ...state, failback: undefined, bootDelays: undefined, draining: false }
   const { model, speakers, drained, noBgpSession } = clusterState
   const { l2, bgp } = findServiceAdvertisements(service, assigned.pool.name, clusterState)

@@ -15,9 +15,9 @@ const FILE_NAME = 'boot-delay-ended'
 type Now = Readonly<{ uptimeMs: number; wallMs: number }>
 
 /**
- * Returns null if the speaker needs no boot delay, because the boot was long ago or an earlier speaker has waited in this boot.
- * Otherwise it returns the function that records the end of the delay. Never throws: without the record, a restarted
- * speaker only waits again.
+ * Returns null if the speaker needs no boot delay, because the boot was long ago or an earlier speaker has already
+ * waited since this boot. Otherwise it returns `onEnd`, which records the end of the delay. Never throws, because a
+ * missing record only makes a restarted speaker wait again.
  */
 export function prepareBootDelay(directory: RunDirectory, { uptimeMs, wallMs }: Now): { onEnd(): void } | null {
   if (uptimeMs > MAX_UPTIME_MS) return null

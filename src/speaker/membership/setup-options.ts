@@ -32,7 +32,7 @@ export type SpeakerMembershipOptions = Readonly<{
   ignoreExcludeLabel?: boolean | null
   /** Value of --l2-failback. By default, failback is immediate. */
   failback?: FailbackDelay
-  /** Given only if the node needs a boot delay. */
+  /** Null or absent if the node needs no boot delay. */
   bootDelay?: Pick<BootDelayOptions, 'onEnd'> | null
   /** Value of --prefer-ready-endpoints, true by default. */
   prefersReady?: boolean

@@ -191,7 +191,9 @@ export class ConfigurationStateReporter {
     this.#current = status
     const object = { kind: 'ConfigurationState', namespace, name: this.#name } as const
     const isDrained = this.#drained !== null // `kubectl metallb drain` may be waiting for this status.
-    const hasBootDelay = findings.some(({ code }) => code === 'bootDelay') // Without it, `status --wait` would end too soon.
+
+    // If a boot delay were reported late, `status --wait` would end too soon.
+    const hasBootDelay = findings.some(({ code }) => code === 'bootDelay')
     write({ object, status, annotations: {} }, isUrgent || isDrained || hasBootDelay)
   }
 }

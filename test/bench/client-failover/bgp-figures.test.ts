@@ -38,7 +38,9 @@ const buildLost = (...timesMs: number[]) => [
   ...timesMs.map((atMs) => buildBroken(atMs, DEAD_PATH)),
 ]
 
-/** Returns a power loss in which one of `count` connections and queries fails, at the end of the minute after the boot. */
+/**
+ * Returns a power loss in which one of `count` connections and queries fails, at the end of the minute after the boot.
+ */
 function buildReturn(count: number): Pick<BgpEventResult, 'event' | 'outage' | 'connections' | 'queries'> {
   return {
     ...POWER_LOSS,

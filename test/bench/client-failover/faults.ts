@@ -33,7 +33,10 @@ export async function shutDown({ victim }: BenchCluster): Promise<number> {
   return startMs
 }
 
-/** Turns the victim on, with a Pod network that is late. Resolves once the figures of its return are complete. */
+/**
+ * Turns the victim on, with a Pod network that is late. Resolves once the figures of its return are complete, with the
+ * time of the boot in milliseconds since the Unix epoch.
+ */
 export async function bootVictim({ victim }: BenchCluster): Promise<number> {
   // No load balancer can help if Kubernetes lists a Pod as ready too early, so its startup probe fails meanwhile.
   const probeRule = ['iif', 'lo', 'to', victim.config.podSubnet, 'dport', String(ECHO_PORT), 'prohibit']

@@ -13,8 +13,8 @@ const MAX_RETURN_AFFECTED_PERCENT = 1
 const BOUNDED_RETURN_EVENT = 'power-loss'
 
 /**
- * A figure covers what began in the `windowMs` after `fromMs`, which by default is the start of the outage. `threshold` is
- * in percent, or null for no bound.
+ * A figure covers what began in the `windowMs` after `fromMs`, which by default is the start of the outage. `threshold`
+ * is in percent, or null for no bound.
  */
 export type OutageLimits = Readonly<{ fromMs?: number; windowMs: number; threshold: number | null }>
 

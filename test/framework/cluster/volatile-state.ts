@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Removes what a node loses with its power, but what survives in a network namespace. The addresses, routes and settings
- * that a test has configured stay, because they stand for the configuration on the node's disk.
+ * Removes the state that a real node loses with its power, but that a network namespace keeps. The addresses, routes
+ * and settings that a test has configured stay, because they stand for the configuration on the node's disk.
  */
 import { globSync, readdirSync, rmSync, statSync } from 'node:fs'
 import { dirname, join } from 'node:path'
@@ -38,8 +38,8 @@ const CLEAR_KERNEL_STATE = `
   ip neighbor flush all nud permanent`
 
 /**
- * Removes the nftables tables, conntrack entries, tc filters, neighbors and path MTUs, the interfaces of the Pods, and the
- * policy routing of the nftables agent.
+ * Removes the nftables tables, conntrack entries, tc filters, neighbors and path MTUs, the interfaces of the Pods, and
+ * the policy routing of the nftables agent.
  */
 export async function clearKernelState(host: NetnsHost): Promise<void> {
   await host.run(['sh', '-ec', CLEAR_KERNEL_STATE])

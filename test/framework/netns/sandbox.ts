@@ -21,8 +21,8 @@ export type SandboxError = OperationalError<{ code: 'toolMissing' | 'noNamespace
 const TOOLS = { ip: 'iproute2', nft: 'nftables', unshare: 'util-linux', setpriv: 'util-linux', mount: 'mount' }
 const DIRECTORY_ENV = 'METALLB_LAB_DIRECTORY'
 /**
- * Adds a day to the machine's uptime. A speaker lets the other nodes announce first if its kernel has just booted, and no
- * test may depend on when the machine booted.
+ * Adds a day to the machine's uptime. A speaker lets the other nodes announce first if its kernel has just booted, and
+ * no test may depend on when the machine booted.
  */
 const LONG_UPTIME_FLAGS = ['--time', '--boottime=86400']
 const STOP_SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const
