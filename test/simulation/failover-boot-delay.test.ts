@@ -1,8 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Tests in simulated time that a node which has just booted leaves its Layer 2 addresses to the other nodes. */
+/** Tests in simulated time that a node which has just booted leaves its addresses and routes to the other nodes. */
 import assert from 'node:assert/strict'
 import { mock, test } from 'node:test'
+import type { BgpAnnouncer } from '../../src/speaker/bgp/bgp-announcer.ts'
 import { BOOT_DELAY_MS } from '../../src/speaker/membership/boot-delay.ts'
+import { buildBgpAdvertisement, buildPeerObject } from '../framework/builders/model/kube-objects.ts'
+import { IDLE_BGP_ANNOUNCER } from '../framework/builders/speaker/connection-forwarding-fixture.ts'
 import { FAST_DETECTOR, SimSpeakerCluster, type SpeakerNodeSettings } from '../framework/fake/speaker-cluster.ts'
 import type { SimSpeakerNode } from '../framework/fake/speaker-node.ts'
 
@@ -143,3 +146,45 @@ for (const failbackMs of [20_000, 40_000]) {
     assert.ok(cluster.listOwnedAddresses(node).length > 0)
   })
 }
+
+test('a node that has booted completes its first BGP plan at once, and has routes within a failover if the other node dies', async () => {
+  const cluster = await SimSpeakerCluster.startAll({ nodes: 2 }, FAST_DETECTOR)
+  cluster.api.put(buildPeerObject('tor'))
+  cluster.api.put(buildBgpAdvertisement('a'))
+
+  const routedServices = new Set<string>()
+  const onInitialPlanComplete = mock.fn()
+  const bgpAnnouncer: BgpAnnouncer = {
+    ...IDLE_BGP_ANNOUNCER,
+    onInitialPlanComplete,
+    set(service, routes) {
+      if (routes.length > 0) routedServices.add(service)
+      else routedServices.delete(service)
+    },
+  }
+
+  await reboot(cluster, 0, { ...AFTER_BOOT, bgpAnnouncer })
+  await cluster.advance(5000)
+
+  assert.deepEqual([...routedServices], [])
+  assert.equal(onInitialPlanComplete.mock.callCount(), 1)
+
+  cluster.crash(cluster.getNode(1))
+
+  assert.ok(await cluster.runUntil(() => routedServices.size === cluster.ips.length, 750))
+})
+
+test('speakers that boot together answer as early as without the boot delay', async () => {
+  const measureStartMs = async (settings: SpeakerNodeSettings) => {
+    const cluster = new SimSpeakerCluster({ nodes: 3 })
+    const startMs = cluster.clock.monotonicMs()
+
+    await cluster.start([settings, settings, settings])
+    const areAllAnswered = () => cluster.ips.every((ip) => cluster.listResponders(ip).length > 0)
+    assert.ok(await cluster.runUntil(areAllAnswered, BOOT_DELAY_MS))
+
+    return cluster.clock.monotonicMs() - startMs
+  }
+
+  assert.ok((await measureStartMs(AFTER_BOOT)) <= (await measureStartMs(FAST_DETECTOR)))
+})

@@ -8,6 +8,7 @@ import {
   readUndrainTimeMs,
   UNDRAINED_CONDITION,
 } from '../../diagnostics/drain-report.ts'
+import { createFinding } from '../../diagnostics/finding.ts'
 import { systemClock } from '../../lib/clock.ts'
 import type { Problem } from '../../lib/config-problem.ts'
 import type { ObjectWatchEvent, StatusWrite } from '../../lib/kube-object.ts'
@@ -188,4 +189,15 @@ test('ConfigurationStateReporter records when a drain has ended', () => {
   advanceClock(5000)
   state.setDrainResult(null)
   assert.equal(readUndrainTimeMs(parseConfigurationState({ status: takeWrites().at(-1) }), 9000), 5000)
+})
+
+test('ConfigurationStateReporter writes a boot delay without rate limiting', () => {
+  const { state, takeWrites, urgent } = createFixture()
+  state.start()
+  state.setProblems([])
+  takeWrites()
+
+  state.setFindings([createFinding('bootDelay', 'It waits until noon.')], 'bootDelay')
+
+  assert.deepEqual([takeWrites().length, takeWrites(urgent).length], [0, 1])
 })

@@ -29,6 +29,8 @@ test('a speaker waits for 30 s after a boot, and does not wait again after a cra
   }
 
   const first = await startSpeaker()
+  assert.ok(monotonicMs() - bootedMs < BOOT_DELAY_MS, 'the speaker must be ready during its delay')
+
   await prober.waitForSoleOwner(owner, undefined, 2 * BOOT_DELAY_MS)
 
   const duringDelay = { fromMs: bootedMs, toMs: bootedMs + BOOT_DELAY_MS }

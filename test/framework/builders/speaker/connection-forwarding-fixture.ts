@@ -41,7 +41,7 @@ export function buildLocalService(number: number, nodes: readonly number[]): rea
 }
 
 /** An announcer with which the speaker plans BGP routes but sends none. */
-const IDLE_BGP_ANNOUNCER: BgpAnnouncer = {
+export const IDLE_BGP_ANNOUNCER: BgpAnnouncer = {
   isDraining: false,
   listens: false,
   unusablePeers: new Map(),
