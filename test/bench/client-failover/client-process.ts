@@ -12,9 +12,11 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { ANSWER_TIMEOUT_MS, type ConnectionRecord, parsePath } from './connections.ts'
 import type { QueryRecord } from './queries.ts'
 
+/** The connections to `ip` are recorded as the series `name`. */
+type Target = Readonly<{ name: string; ip: string }>
+
 export type ClientSettings = Readonly<{
-  /** The connections to each `ip` are recorded as the series `name`. */
-  targets: readonly Readonly<{ name: string; ip: string }>[]
+  targets: readonly Target[]
   /**
    * Which connections are held, and the pauses between requests, of which they take one each in turn. They are held from
    * all moments, because those that begin during a failover move when the address returns.
@@ -33,7 +35,11 @@ const HOLD_MS = 30_000
 const HANG_TIMEOUT_MS = 20_000
 /** A query's socket stays open for this time even after an answer, so that a duplicate is noticed. */
 const QUERY_LISTEN_MS = 5000
-const FIRST_QUERY_PORT = 1024
+/**
+ * The client counts its source ports up from here. The kernel would soon choose a port again, and the packets would then
+ * follow the conntrack entry of an earlier connection or query, which may lead to a dead Pod.
+ */
+const FIRST_SOURCE_PORT = 1024
 const RESET_CODES: ReadonlySet<unknown> = new Set(['ECONNRESET', 'ECONNREFUSED', 'EPIPE'])
 
 const { targets, holding, sendsQueries, nodesByAddress }: ClientSettings = JSON.parse(process.argv[2] ?? '')
@@ -48,9 +54,13 @@ async function sendRequest(socket: Socket, timeoutMs: number): Promise<string> {
 }
 
 /** Holds the connection if `pauseMs` is set. */
-async function runConnection(series: string, host: string, pauseMs: number | undefined): Promise<ConnectionRecord> {
+async function runConnection(
+  { name: series, ip: host }: Target,
+  localPort: number,
+  pauseMs: number | undefined,
+): Promise<ConnectionRecord> {
   const record: ConnectionRecord = { series, openedMs: Date.now(), closedMs: 0, latencyMs: null }
-  const socket = connect({ host, port: 80, noDelay: true })
+  const socket = connect({ host, port: 80, localPort, noDelay: true })
   socket.on('error', (error: NodeJS.ErrnoException) => {
     if (RESET_CODES.has(error.code)) record.broken = { kind: 'reset', atMs: Date.now() }
   })
@@ -75,11 +85,7 @@ async function runConnection(series: string, host: string, pauseMs: number | und
   return { ...record, closedMs: Date.now() }
 }
 
-/**
- * Sends one UDP query. The caller chooses the source port, because the kernel would soon choose one again, and the query
- * would then follow the conntrack entry of an earlier one.
- */
-async function runQuery(series: string, host: string, sourcePort: number): Promise<QueryRecord> {
+async function runQuery({ name: series, ip: host }: Target, sourcePort: number): Promise<QueryRecord> {
   const socket = createSocket('udp4')
   socket.bind(sourcePort)
   // A connected socket accepts only answers from the Service's address and port.
@@ -106,9 +112,9 @@ const startMs = performance.now()
 for (let tick = 0; !stop.signal.aborted; tick++) {
   const { everyNth, pausesMs } = holding
   const pauseMs = tick % everyNth === 0 ? pausesMs[(tick / everyNth) % pausesMs.length] : undefined
-  for (const { name, ip } of targets) {
-    connections.push(runConnection(name, ip, pauseMs))
-    if (sendsQueries) queries.push(runQuery(name, ip, FIRST_QUERY_PORT + queries.length))
+  for (const target of targets) {
+    connections.push(runConnection(target, FIRST_SOURCE_PORT + connections.length, pauseMs))
+    if (sendsQueries) queries.push(runQuery(target, FIRST_SOURCE_PORT + queries.length))
   }
   await sleep(Math.max(0, startMs + (tick + 1) * CONNECT_INTERVAL_MS - performance.now()))
 }

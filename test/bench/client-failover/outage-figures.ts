@@ -9,7 +9,7 @@ export const MAX_OUTAGE_AFFECTED_PERCENT = 5
 
 /** The same shares in the minute after the boot that ends `BOUNDED_RETURN_EVENT`, with either policy and variant. */
 const MAX_RETURN_AFFECTED_PERCENT = 1
-/** After a short reboot, Kubernetes still lists the node's former Pods, so that event has no such bound. */
+/** The event `reboot` has no such bound. With BGP, it is so short that Kubernetes still lists the node's former Pods. */
 const BOUNDED_RETURN_EVENT = 'power-loss'
 
 /**
