@@ -34,25 +34,29 @@ const SERVICE_SUBNET = '198.51.100.0/24'
 const ROUTER_ADDRESSES = ['192.168.1.1', '192.168.1.2']
 const [CLUSTER_ASN, ROUTER_ASN] = [64_500, 64_501]
 const BFD = { intervalMs: 300, multiplier: 3 }
+const BFD_TIMERS = {
+  receiveInterval: BFD.intervalMs,
+  transmitInterval: BFD.intervalMs,
+  detectMultiplier: BFD.multiplier,
+}
 const ROUTER_DOWN_MS = 3000
 const ROUTE_POLLING = { ...SLOW_POLLING, timeoutMs: 2 * E2E_TIMEOUT_MS }
 
 /** The objects with which the speakers announce to the routers. */
 export const BGP_CONFIGURATION = [
   buildMetallbObject('BGPAdvertisement', 'routed', {}),
-  buildMetallbObject('BFDProfile', 'routers', {
-    receiveInterval: BFD.intervalMs,
-    transmitInterval: BFD.intervalMs,
-    detectMultiplier: BFD.multiplier,
-  }),
+  buildMetallbObject('BFDProfile', 'routers', BFD_TIMERS),
+  buildMetallbObject('BFDProfile', 'strict', { ...BFD_TIMERS, strictStart: true }),
   ...buildPeers(false),
 ]
 
-/** Returns a BGPPeer with BFD for each router. */
+/** Returns a BGPPeer with BFD for each router. Graceful restart comes with `strictStart`, as docs/guides/bgp.md says. */
 export function buildPeers(hasGracefulRestart: boolean): Manifest[] {
   const gracefulRestart = { enabled: hasGracefulRestart }
+  const bfdProfile = hasGracefulRestart ? 'strict' : 'routers'
+
   return ROUTER_ADDRESSES.map((peerAddress, index) => {
-    const spec = { myASN: CLUSTER_ASN, peerASN: ROUTER_ASN, peerAddress, bfdProfile: 'routers', gracefulRestart }
+    const spec = { myASN: CLUSTER_ASN, peerASN: ROUTER_ASN, peerAddress, bfdProfile, gracefulRestart }
     return buildMetallbObject('BGPPeer', `router-${index + 1}`, spec, 'v1beta2')
   })
 }
