@@ -174,17 +174,18 @@ test('a node that has booted completes its first BGP plan at once, and has route
   assert.ok(await cluster.runUntil(() => routedServices.size === cluster.ips.length, 750))
 })
 
+/** Starts three speakers together, and returns the time until every address is answered. */
+async function measureStartMs(settings: SpeakerNodeSettings): Promise<number> {
+  const cluster = new SimSpeakerCluster({ nodes: 3 })
+  const startMs = cluster.clock.monotonicMs()
+
+  await cluster.start([settings, settings, settings])
+  const areAllAnswered = () => cluster.ips.every((ip) => cluster.listResponders(ip).length > 0)
+  assert.ok(await cluster.runUntil(areAllAnswered, BOOT_DELAY_MS))
+
+  return cluster.clock.monotonicMs() - startMs
+}
+
 test('speakers that boot together answer as early as without the boot delay', async () => {
-  const measureStartMs = async (settings: SpeakerNodeSettings) => {
-    const cluster = new SimSpeakerCluster({ nodes: 3 })
-    const startMs = cluster.clock.monotonicMs()
-
-    await cluster.start([settings, settings, settings])
-    const areAllAnswered = () => cluster.ips.every((ip) => cluster.listResponders(ip).length > 0)
-    assert.ok(await cluster.runUntil(areAllAnswered, BOOT_DELAY_MS))
-
-    return cluster.clock.monotonicMs() - startMs
-  }
-
   assert.ok((await measureStartMs(AFTER_BOOT)) <= (await measureStartMs(FAST_DETECTOR)))
 })
