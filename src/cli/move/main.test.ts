@@ -135,6 +135,15 @@ const ERROR_CASES: readonly Readonly<{
     stderr: /^error: default\/new lacks port 80\/TCP of default\/old\nNothing was changed.* add --force\.\n$/,
   },
   {
+    name: 'the target lacks an IP family, and does not advise --force, which the controller would reject',
+    prepare: (fixture) => {
+      fixture.putService('old', [ADDRESS, '2001:db8::1'])
+      fixture.putService('new', [OTHER], { ipFamilies: ['IPv4'] })
+    },
+    status: 1,
+    stderr: /^error: default\/new lacks IPv6 .*\nNothing was changed.* would fail\. Give default\/new IPv6 first\.\n$/,
+  },
+  {
     name: 'the target has no ready endpoint, even in a dry run',
     prepare: ({ api }) => api.delete(ENDPOINT_SLICES, { namespace: 'default', name: 'new' }),
     options: { dryRun: 'server' },
