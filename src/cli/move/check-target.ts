@@ -43,6 +43,13 @@ export function checkTarget(input: TargetCheckInput): TargetCheckResult {
   return { problems, warnings: listWarnings(input) }
 }
 
+/** Returns the IP families that clients use and that are not among the target's `spec.ipFamilies`. */
+export function listMissingFamilies(input: TargetCheckInput): readonly string[] {
+  const families = input.target?.spec?.ipFamilies ?? []
+  if (families.length === 0) return []
+  return listUsedFamilies(input).filter((family) => !families.includes(family))
+}
+
 /**
  * Returns the IP families that clients use, which are the families of the source's addresses. If the source has no
  * address, the addresses that are retained or reserved for it are used instead.
@@ -70,13 +77,9 @@ function checkClass({ to, source, target }: TargetCheckInput): readonly string[]
 }
 
 /** Returns a problem if the target has no ready endpoint of the IP family, or none for one of the `ports`. */
-function checkEndpoints(
-  { to, target, slices }: TargetCheckInput,
-  family: string,
-  ports: readonly Port[],
-): readonly string[] {
-  const families = target?.spec?.ipFamilies ?? []
-  if (families.length > 0 && !families.includes(family)) return [`${to} lacks ${family} in spec.ipFamilies`]
+function checkEndpoints(input: TargetCheckInput, family: string, ports: readonly Port[]): readonly string[] {
+  const { to, target, slices } = input
+  if (listMissingFamilies(input).includes(family)) return [`${to} lacks ${family} in spec.ipFamilies`]
 
   const isLocal = getTrafficPolicy(target) === 'Local'
   const canServe = (endpoint: Json<V1Endpoint>) => isReady(endpoint) && (!isLocal || Boolean(endpoint.nodeName))

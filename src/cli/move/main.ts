@@ -17,7 +17,7 @@ import { parseNamespacedName } from '../object-arguments.ts'
 import { suggestServiceNamespaces } from '../other-namespaces.ts'
 import { pollUntil } from '../poll.ts'
 import { cancelMove, formatMoveCommand, reportTooLate, runCancel } from './cancel-move.ts'
-import { checkTarget } from './check-target.ts'
+import { checkTarget, listMissingFamilies } from './check-target.ts'
 import { MoveClient, retryOnConflict } from './move-client.ts'
 import { buildRequestObject, evaluateProgress, getReservationName, type MoveRequest } from './move-request.ts'
 import { listHeldAddresses, type MovePlan, type MoveState, planMove } from './plan-move.ts'
@@ -174,13 +174,16 @@ async function approveTarget(
     return false
   }
 
-  const slices = await client.listTargetSlices()
-  const { problems, warnings } = checkTarget({ ...state, addresses, slices })
+  const input = { ...state, addresses, slices: await client.listTargetSlices() }
+  const { problems, warnings } = checkTarget(input)
   for (const warning of warnings) io.warn(`Warning: ${warning}`)
   for (const problem of problems) io.warn(`${options.force ? 'Warning' : 'error'}: ${problem}`)
   if (problems.length === 0 || options.force) return true
 
-  io.warn(`Nothing was changed, because clients of ${addresses.join(' and ')} would fail. To move anyway, add --force.`)
+  // Even with --force, the controller takes no address from the source that the target cannot have.
+  const missing = listMissingFamilies(input).join(' and ')
+  const advice = missing === '' ? 'To move anyway, add --force.' : `Give ${state.to} ${missing} first.`
+  io.warn(`Nothing was changed, because clients of ${addresses.join(' and ')} would fail. ${advice}`)
   return false
 }
 
