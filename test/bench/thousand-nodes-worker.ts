@@ -2,10 +2,11 @@
 /**
  * Worker process of thousand-nodes.bench.ts, which runs in a sandbox. One real speaker has 10,000 Services and 999 simulated
  * members. Two others have no Services, and 999 and two simulated members respectively. This process simulates the
- * members and the API servers. Its argument is the path of the `metallb` launcher, and it prints `Costs` as JSON.
+ * members and the API servers. Each real speaker has the chart's flags and an nftables agent. The arguments are the
+ * path of the `metallb` launcher and a `Protocol`. It prints a `ThousandNodesResult` as JSON.
  */
 import assert from 'node:assert/strict'
-import { mkdirSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { deriveMemberlistKey } from '../../src/gossip/crypto.ts'
@@ -14,12 +15,13 @@ import { buildNetwork } from '../framework/netns/bridge-network.ts'
 import { renderFailoverManifests } from '../framework/netns/failover-manifests.ts'
 import { LoggedProcess } from '../framework/netns/logged-process.ts'
 import type { NetnsHost } from '../framework/netns/netns-host.ts'
-import { pollUntil } from '../framework/netns/poll.ts'
+import { pollUntil, waitUntil } from '../framework/netns/poll.ts'
 import { run } from '../framework/netns/run-command.ts'
 import { getSandboxDirectory, initSandbox } from '../framework/netns/sandbox.ts'
 import { estimateWorkingSetMb } from '../framework/netns/working-set.ts'
 import { selectByScale } from './bench-scale.ts'
 import { readSchedulerCpuMs } from './cpu-time.ts'
+import { AGENT_PATH } from './isolated-agent.ts'
 import { buildApiEndpointSlice, buildApiService } from './kube-objects.ts'
 import { median } from './measurement.ts'
 import { SimulatedMemberlist } from './simulated-memberlist.ts'
@@ -28,9 +30,12 @@ import { StubApiServer } from './stub-api-server.ts'
 
 /** CPU milliseconds of the speaker in the large cluster and of the process that it is compared with. */
 export type CpuComparison = Readonly<{ ms: number; baselineMs: number }>
+/** `writtenMs` is null with BGP, whose peer has no session. */
 export type ThousandNodesResult = Readonly<
-  Record<'rest' | 'service' | 'slice' | 'replaced', CpuComparison> & Record<'workingSetMb' | 'writtenMs', number>
+  Record<'rest' | 'service' | 'slice' | 'replaced', CpuComparison> & { workingSetMb: number; writtenMs: number | null }
 >
+/** How the Services are advertised. */
+export type Protocol = 'Layer 2' | 'BGP'
 
 type SimulatedCluster = Readonly<{
   api: StubApiServer
@@ -51,13 +56,43 @@ const MAX_IDLE_CPU_MS = 100
  * round.
  */
 const REPLACEMENT_ROUNDS = selectByScale({ test: 3, bench: 5, record: 11 })
-const [, , LAUNCHER = ''] = process.argv
+/** The speaker's flags in deploy/manifests/with-agent, except those that have their default values. */
+const CHART_FLAGS = { 'secure-port': 9120, 'connection-forwarding': 'auto', 'connection-retry': true }
+/** Stands in for the endpoint at which a speaker asks kube-proxy for its mode. */
+const KUBE_PROXY_SCRIPT = `require('node:http')
+  .createServer((_, response) => response.end('nftables'))
+  .listen(10249, () => console.log('ready'))`
+const [, , LAUNCHER = '', PROTOCOL] = process.argv
+const IS_BGP = PROTOCOL === ('BGP' satisfies Protocol)
 const DIRECTORY = getSandboxDirectory() ?? assert.fail('this script must run in a sandbox')
 
 function buildHostConfig(nth: number) {
   const routes = [{ to: '172.16.0.0/12', via: WORKER_ADDRESS }]
   const identity = { name: `real-${nth}`, address: `192.168.1.1${nth}`, mac: `02:00:00:00:00:0${nth}` }
   return { ...identity, loopbackAddresses: [], routes, sysctls: {} }
+}
+
+/** Builds the objects that advertise every pool with BGP. Nothing listens at the peer's address. */
+function buildBgpObjects() {
+  const metadata = { name: 'lab', namespace: 'metallb-system' }
+  const peer = { myASN: 64_500, peerASN: 64_501, peerAddress: WORKER_ADDRESS }
+  return {
+    bgpadvertisements: [{ apiVersion: 'metallb.io/v1beta1', kind: 'BGPAdvertisement', metadata, spec: {} }],
+    bgppeers: [{ apiVersion: 'metallb.io/v1beta2', kind: 'BGPPeer', metadata, spec: peer }],
+  }
+}
+
+/** Starts what a speaker needs on its node to forward connections. Returns the path of the agent's socket. */
+async function startAgentAndKubeProxy(host: NetnsHost, home: string): Promise<string> {
+  const socket = join(home, 'agent.sock')
+  const start = (name: string, command: readonly string[]) =>
+    new LoggedProcess({ name: `${host.name}-${name}`, host, command }, DIRECTORY)
+
+  start('agent', [AGENT_PATH, `--socket=${socket}`])
+  await waitUntil(() => existsSync(socket), `the socket of the nftables agent on ${host.name}`)
+
+  await start('kube-proxy', [process.execPath, '-e', KUBE_PROXY_SCRIPT]).waitForLog('ready')
+  return socket
 }
 
 async function startCluster(host: NetnsHost, nth: number, size: Readonly<{ nodes: number; services: number }>) {
@@ -76,7 +111,7 @@ async function startCluster(host: NetnsHost, nth: number, size: Readonly<{ nodes
     nodes: filterByKind('Node'),
     pods: nodes.map(({ name, address }) => ({ spec: { nodeName: name }, status: { podIP: address } })),
     ipaddresspools: filterByKind('IPAddressPool'),
-    l2advertisements: filterByKind('L2Advertisement'),
+    ...(IS_BGP ? buildBgpObjects() : { l2advertisements: filterByKind('L2Advertisement') }),
     services: buildMany(buildApiService),
     endpointslices: buildMany(buildApiEndpointSlice),
   })
@@ -93,8 +128,16 @@ async function startCluster(host: NetnsHost, nth: number, size: Readonly<{ nodes
   // Members in the pool's subnet would win all addresses, so they advertise that subnet only in a cluster without
   // Services.
   const networks = size.nodes > 3 && size.services === 0 ? [parseCidr('198.18.0.0/15') ?? assert.fail()] : []
-  await memberlist.open({ ...DEFAULT_SPEAKER_METADATA, bfdPort, networks })
+  const forwarding = { addresses: [], isStrict: false }
+  await memberlist.open({ ...DEFAULT_SPEAKER_METADATA, bfdPort, networks, forwardsConnections: true, forwarding })
+
+  // A node forwards connections only to nodes in one of its subnets. The route to them stays that through the worker.
+  await host.run(['ip', 'address', 'add', `172.${16 + nth}.200.1/16`, 'dev', 'eth0', 'noprefixroute'])
+  const agentSocket = await startAgentAndKubeProxy(host, home)
+
   const flags = Object.entries({
+    ...CHART_FLAGS,
+    'nftables-agent-socket': agentSocket,
     kubeconfig: join(home, 'kubeconfig'),
     'node-name': host.name,
     'run-dir': join(home, 'run'),
@@ -211,7 +254,7 @@ async function measure(
     service: await measurePerStep(40, (nth) => sendServiceLifecycle(api, SERVICES + nth)),
     slice: await measurePerStep(200, (nth) => sendEndpointChange(api, nth)),
   }
-  const written = measureStatusWrites(small)
+  const written = IS_BGP ? null : measureStatusWrites(small)
   const all: CpuComparison[] = []
   const replace = () => Promise.all([memberlist, empty.memberlist].map((one) => one.replace(all.length)))
   while (all.length < REPLACEMENT_ROUNDS) all.push(await measurePerStep(1, replace, empty.speaker))
@@ -237,4 +280,8 @@ const [large, empty, small] = await Promise.all([
   startCluster(two, 2, { nodes: 1000, services: 0 }),
   startCluster(three, 3, { nodes: 3, services: 0 }),
 ])
-process.stdout.write(JSON.stringify(await measure(large, empty, small)), () => process.exit())
+const result = await measure(large, empty, small)
+
+// The tables outlive the speaker. Without any, the figures would be those of a node on which the agent stays off.
+assert.match(await one.run(['nft', 'list', 'tables']), /metallb/)
+process.stdout.write(JSON.stringify(result), () => process.exit())
