@@ -411,6 +411,18 @@ const CASES: readonly Readonly<{
     arrange: (fixture) => fixture.putSession({ bfdStatus: 'down' }, 15),
     expected: ['warning bfdDown'],
   },
+  ...[
+    { code: 'bfdNotOpened', node: 'node-2', expected: ['warning bfdNotOpened'] },
+    { code: 'bfdNotOpened', node: 'node-1', expected: ['warning bfdDown', 'warning bfdNotOpened'] },
+    { code: 'hostPortInUse', node: 'node-2', expected: ['warning bfdDown', 'warning hostPortInUse'] },
+  ].map(({ code, node, expected }) => ({
+    name: `BFD that stays down on node-2 while ${node} reports ${code}`,
+    arrange(fixture: Fixture) {
+      fixture.putSession({ bfdStatus: 'down' }, 15)
+      fixture.report(node, { conditions: [{ type: `metallb.io/${code}`, status: 'True', message: 'A port is taken.' }] })
+    },
+    expected,
+  })),
   {
     name: 'a delayed failback',
     arrange: (fixture) =>

@@ -105,6 +105,28 @@ const CASES: readonly Case[] = [
     objects: [],
     expected: { hostPortInUse: /^Port 1\. Port 2\.$/ },
   },
+  {
+    name: 'bfdNotOpened with the error of a BFD session that cannot be opened',
+    fields: {
+      bfdSessions: [
+        { state: 'Down', error: null },
+        { state: 'Down', error: 'port 4784 is taken' },
+      ],
+    },
+    objects: [],
+    expected: { bfdNotOpened: /^The speaker cannot start BFD: port 4784 is taken\. If another program/ },
+  },
+  {
+    name: 'nothing for a BFD session that is open, even if it is down or could not be reconfigured',
+    fields: {
+      bfdSessions: [
+        { state: 'Down', error: null },
+        { state: 'Up', error: 'cannot change the TTL' },
+      ],
+    },
+    objects: [],
+    expected: {},
+  },
   { name: 'nothing if the memberlist is disabled', fields: { memberlist: null }, objects: [], expected: {} },
   {
     name: 'speakerUnreachable for speakers missing from the memberlist',

@@ -98,6 +98,22 @@ test('the speaker reports a host port that is in use until the other process exi
   await waitForNodeCondition('node-2', 'hostPortInUse', false)
 })
 
+test('the speaker reports that another process has the BFD port until that process exits', async (context) => {
+  const bfdd = spawnScriptOnNode('node-2', "dgram.createSocket('udp4').bind(3784, () => console.log())")
+  context.after(() => bfdd.kill())
+  await once(bfdd.stdout, 'data')
+
+  const peer = { myASN: 64512, peerASN: 64512, peerAddress: '192.168.1.201', bfdProfile: 'fast' }
+  await applyManifests(fixture.server.client, [
+    buildMetallbObject('BFDProfile', 'fast', {}),
+    buildMetallbObject('BGPPeer', 'with-bfd', peer, 'v1beta2'),
+  ])
+  assert.match(await waitForNodeCondition('node-2', 'bfdNotOpened', true), mention('3784', 'another process'))
+
+  bfdd.kill()
+  await waitForNodeCondition('node-2', 'bfdNotOpened', false)
+})
+
 test('the speaker reports a strict reverse-path filter on a second interface and an MTU mismatch, and its commands fix both', async () => {
   await assertSuggestedFixesWork('node-1', ['reversePathFilter', 'mtuMismatch'])
 })
