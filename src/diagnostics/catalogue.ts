@@ -68,7 +68,7 @@ const ENTRIES = {
   controllerNotReady: { severity: 'warning' },
   containerFailing: { severity: 'warning' },
   undrainForgotten: { severity: 'warning' },
-  bfdDown: { severity: 'warning' },
+  bfdDown: { severity: 'warning', causedOnSameObjectBy: ['bfdNotOpened'] },
   transitionInProgress: { severity: 'note' },
   noSession: { severity: 'error', mergeBy: 'peer', maxMessages: 3 },
 
@@ -105,6 +105,7 @@ const ENTRIES = {
   },
   addressConflict: { severity: 'error', causedBy: ['duplicateNodeAddress'] },
   hostPortInUse: { severity: 'warning', expectedDuring: ['ownRestartOrDrain'], pollIntervalMs: POLL_INTERVAL_MS },
+  bfdNotOpened: { severity: 'warning', pollIntervalMs: POLL_INTERVAL_MS },
   noCarrier: { severity: 'warning', expectedDuring: ['ownRestartOrDrain'] },
   packetLoss: { severity: 'warning' },
   defaultGatewayUnreachable: { severity: 'warning', causedOnSameObjectBy: ['noCarrier'] },

@@ -42,7 +42,7 @@ export const NODE_CHECKS: readonly DoctorCheck[] = [
     codes: ['bgpSessionConflict', 'bgpSessionsNotChecked'],
     explainUnused: explainBgpUnused,
   }),
-  createSpeakerCheck({ group: 'nodes', subject: 'Host ports', codes: ['hostPortInUse'] }),
+  createSpeakerCheck({ group: 'nodes', subject: 'Host ports', codes: ['hostPortInUse', 'bfdNotOpened'] }),
   createSpeakerCheck({ group: 'nodes', subject: 'Checkpoints', codes: ['checkpointFailed'] }),
   createSpeakerCheck({
     group: 'nodes',

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Node checks: detects the network and configuration problems of a node that only its speaker can observe. */
 
+import type { BfdSessionStatus } from '../../bfd/session-manager.ts'
 import { getBgpPeerNameOfSession } from '../../bgp/peer-rename-tracker.ts'
 import type { FixedSeverityCode } from '../../diagnostics/catalogue.ts'
 import { createFinding, type Finding } from '../../diagnostics/finding.ts'
@@ -68,6 +69,8 @@ export type NodeCheckInput = Readonly<{
   bgpConflictCheckFailure: string | null
   /** One message for each of the speaker's ports that another process uses. */
   portConflicts?: readonly string[]
+  /** The BFD sessions with BGP peers. */
+  bfdSessions?: readonly Pick<BfdSessionStatus, 'state' | 'error'>[]
   /** The state of the pools' gateways; absent without --return-path. */
   gateways?: readonly GatewayStatus[] | undefined
 }>
@@ -98,6 +101,7 @@ const CHECKS: readonly (readonly [FixedSeverityCode, (input: NodeCheckInput) => 
   ['bgpSessionsNotChecked', ({ bgpConflictCheckFailure: message }) => (message === null ? null : { message })],
   ['interfaceMissing', (input) => checkUnusableInterfaces(input) ?? checkInterfacesExist(input)],
   ['hostPortInUse', describePortConflicts],
+  ['bfdNotOpened', checkBfdSessionsOpen],
   ['noCarrier', checkCarrier],
   ['layer2Disabled', checkLayer2Capability],
   ['poolOutsideNetworks', checkL2PoolsOnLink],
@@ -296,6 +300,16 @@ function hasUsableInterface(
 
 function describePortConflicts({ portConflicts = [] }: NodeCheckInput): NodeCheckFailure | null {
   return portConflicts.length === 0 ? null : { message: portConflicts.join(' ') }
+}
+
+function checkBfdSessionsOpen({ bfdSessions }: NodeCheckInput): NodeCheckFailure | null {
+  // A session that is Up has an error only if it could not be reconfigured.
+  const failed = bfdSessions?.find(({ state, error }) => error && state !== 'Up')
+  if (!failed) return null
+
+  return {
+    message: `The speaker cannot start BFD: ${failed.error}. If another program, such as frr-k8s, has the BFD port, stop it or remove spec.bfdProfile from the BGPPeer.`,
+  }
 }
 
 /** Checks for L2Advertisements that select this node but list only interfaces that it does not have. */

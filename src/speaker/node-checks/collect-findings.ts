@@ -40,6 +40,7 @@ export function collectNodeFindings(
     bgpConflictCheckFailure: bgpAnnouncer.stats.conflictCheckFailure?.() ?? null,
     gateways: extensions.gateways?.list(),
     portConflicts: [...listenerConflicts, ...(membership?.portConflicts ?? [])],
+    bfdSessions: [...bgpAnnouncer.stats.bfd()],
   })
 
   return [...findings, ...parts.conflicts.refreshNotes(), ...extensions.nodeChecks.flatMap((check) => check())]
