@@ -23,6 +23,7 @@ import {
   SERVICE_L2_STATUSES,
   SERVICES,
 } from '../../kube/api-resources.ts'
+import { REVERT_ANNOTATION } from '../cluster/revert-state.ts'
 import { runDoctor } from '../doctor.ts'
 import { runExplain } from '../explain/main.ts'
 import { runStatus } from './main.ts'
@@ -515,6 +516,126 @@ for (const { name, arrange, expected, message } of CASES) {
     if (message) assert.match(findings[0]?.message ?? '', message)
     for (const run of [runStatus, runDoctor]) {
       assert.equal(await context.run(() => run(context, { output: 'table' })), exitStatus, context.stdout)
+    }
+  })
+}
+
+const OUR_LABELS = { component: 'speaker', 'app.kubernetes.io/component': 'speaker' }
+const METALLB_LABELS = { 'app.kubernetes.io/component': 'speaker' }
+const ON_DELETE = { updateStrategy: { type: 'OnDelete' } }
+const ownerReferences = [{ kind: 'DaemonSet' }]
+
+/** A speaker Pod of a take-over. `terminatingFor` and `age` are in seconds. */
+type TakeOverPod = PodOptions & Readonly<{ isMetallb?: boolean; terminatingFor?: number }>
+
+const OLD: TakeOverPod = { isMetallb: true }
+const NEW: TakeOverPod = {}
+
+const TAKE_OVER_CASES: readonly Readonly<{
+  name: string
+  /** The speakers of node-1 and node-2. */
+  speakers: readonly TakeOverPod[]
+  isNode2Down?: true
+  /** The state of frr-k8s, which has a Pod on node-2. It is kept if the user's own FRRConfigurations need it. */
+  frr?: 'kept' | 'leaving'
+  /** A patch of the speaker DaemonSet. */
+  daemonSet?: object
+  isStalled: boolean
+}>[] = [
+  {
+    name: "a dead node still lists MetalLB's speaker",
+    speakers: [OLD, { ...OLD, isReady: false }],
+    isNode2Down: true,
+    isStalled: true,
+  },
+  {
+    name: "the last of MetalLB's speakers is terminating on a dead node",
+    speakers: [NEW, { ...OLD, terminatingFor: 5 }],
+    isNode2Down: true,
+    isStalled: true,
+  },
+  {
+    name: 'a new speaker is pending on a dead node',
+    speakers: [OLD, { age: 5, main: CREATING }],
+    isNode2Down: true,
+    isStalled: true,
+  },
+  {
+    name: 'a dead node holds up only the removal of frr-k8s',
+    speakers: [NEW, { isReady: false }],
+    isNode2Down: true,
+    frr: 'leaving',
+    isStalled: true,
+  },
+  {
+    name: 'a dead node has a Pod of frr-k8s but no speaker',
+    speakers: [NEW],
+    isNode2Down: true,
+    frr: 'leaving',
+    isStalled: true,
+  },
+  { name: 'a new speaker never gets ready', speakers: [OLD, { age: 130, isReady: false }], isStalled: true },
+  { name: 'an old speaker never ends', speakers: [OLD, { ...OLD, terminatingFor: 130 }], isStalled: true },
+  { name: 'a node pulls the image slowly', speakers: [OLD, { age: 110, main: CREATING }], isStalled: false },
+  { name: 'an old speaker is terminating', speakers: [OLD, { ...OLD, terminatingFor: 5 }], isStalled: false },
+  { name: 'frr-k8s leaves healthy nodes', speakers: [NEW, NEW], frr: 'leaving', isStalled: false },
+  { name: 'a dead node has no Pod', speakers: [OLD], isNode2Down: true, isStalled: false },
+  { name: 'a node dies in an ordinary cluster', speakers: [NEW, NEW], isNode2Down: true, isStalled: false },
+  { name: 'a node dies where frr-k8s stays', speakers: [NEW, NEW], isNode2Down: true, frr: 'kept', isStalled: false },
+  {
+    name: 'a revert has begun',
+    speakers: [OLD, OLD],
+    isNode2Down: true,
+    frr: 'leaving',
+    daemonSet: { metadata: { annotations: { [REVERT_ANNOTATION]: '{}' } }, spec: ON_DELETE },
+    isStalled: false,
+  },
+  {
+    name: "the DaemonSet is MetalLB's again",
+    speakers: [OLD, NEW],
+    isNode2Down: true,
+    daemonSet: { spec: { template: { metadata: { labels: { component: null } } } } },
+    isStalled: false,
+  },
+]
+
+function putTakeOverSpeaker(fixture: Fixture, name: string, pod: TakeOverPod): void {
+  const labels = pod.isMetallb ? METALLB_LABELS : OUR_LABELS
+  const deletion = pod.terminatingFor === undefined ? {} : { deletionTimestamp: fixture.ago(pod.terminatingFor) }
+  fixture.putPod(name, { ...pod, metadata: { labels, ownerReferences, ...deletion } })
+}
+
+function putFrr({ api }: Fixture, isLeaving: boolean): void {
+  const metadata = { namespace: NAMESPACE, name: 'metallb-frr-k8s' }
+  const annotations = { 'metallb.io/retired-by': 'metallb' }
+  api.put(DAEMON_SETS, { metadata: { ...metadata, annotations }, spec: isLeaving ? ON_DELETE : {} })
+  api.put(PODS, { metadata: { ...metadata, ownerReferences }, spec: { nodeName: 'node-2' } })
+}
+
+for (const { name, speakers, isNode2Down, frr, daemonSet, isStalled } of TAKE_OVER_CASES) {
+  test(`status and doctor report ${isStalled ? 'a' : 'no'} stalled take-over if ${name}`, async () => {
+    const fixture = new Fixture()
+    const { api, context } = fixture
+    if (isNode2Down) fixture.loseNode()
+    if (frr) putFrr(fixture, frr === 'leaving')
+
+    fixture.deletePod('speaker-2')
+    for (const [index, pod] of speakers.entries()) putTakeOverSpeaker(fixture, `speaker-${index + 1}`, pod)
+    api.put(DAEMON_SETS, {
+      metadata: { namespace: NAMESPACE, name: 'speaker' },
+      spec: { template: { metadata: { labels: OUR_LABELS } } },
+      status: { observedGeneration: 1, desiredNumberScheduled: speakers.length },
+    })
+    if (daemonSet) api.patch(DAEMON_SETS, { namespace: NAMESPACE, name: 'speaker' }, daemonSet)
+
+    const { findings } = await readClusterStatus(context)
+    const stalled = findings.filter(({ code }) => code === 'takeOverStalled').flatMap(({ concerns }) => concerns)
+    assert.deepEqual(stalled, isStalled ? ['Node node-2'] : [])
+
+    for (const run of [runStatus, runDoctor]) {
+      await context.run(() => run(context, { output: 'table' }))
+      const text = context.stdout.replaceAll(/\s+/g, ' ')
+      assert.equal(text.includes('The take-over from MetalLB has stalled on node-2.'), isStalled, text)
     }
   })
 }
