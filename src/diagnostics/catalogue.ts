@@ -64,6 +64,7 @@ const ENTRIES = {
   nodeDrained: { severity: 'note', causedOnSameObjectBy: ['undrainForgotten'] },
   speakerMissing: { causedBy: ['speakersForbidden'] },
   speakerNotReady: { severity: 'warning', causedBy: ACCESS_PROBLEM_CODES },
+  takeOverStalled: { severity: 'warning', mergeBy: 'cause' },
   speakerConfigInvalid: { severity: 'error' },
   controllerNotReady: { severity: 'warning' },
   containerFailing: { severity: 'warning' },

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Lists the API objects that the diagnostics need, in parallel and once each, and records what could not be read. */
 
-import type { CoreV1Event, V1Pod } from '@kubernetes/client-node'
+import type { CoreV1Event, V1DaemonSet, V1Pod } from '@kubernetes/client-node'
 import { AnnouncementIndex } from '../../cluster-state/announcement-index.ts'
 import { parseAnnouncerChanges } from '../../cluster-state/responses/parse-facts.ts'
 import { ACCESS_EVENT_REASON } from '../../diagnostics/access-problems.ts'
@@ -98,6 +98,7 @@ export type ClusterObjects = Awaited<ReturnType<typeof listFactObjects>> &
     pods: readonly Json<V1Pod>[] | null
     /** The Deployments and DaemonSets of the installation's namespace that could be read. */
     workloads: readonly Workload[]
+    daemonSets: readonly Json<V1DaemonSet>[] | null
     accessEvents: readonly Json<CoreV1Event>[] | null
     serviceAccounts: readonly AnyObject[] | null
   }>
@@ -173,6 +174,7 @@ export async function listClusterObjects(
     announcements,
     pods,
     workloads,
+    daemonSets,
     accessEvents,
     serviceAccounts,
   }

@@ -2,7 +2,7 @@
 /** Removes MetalLB's FRR from the nodes one at a time, as planned by frr-removal-plan.ts, and then deletes its DaemonSet. */
 
 import type { V1DaemonSet, V1Pod } from '@kubernetes/client-node'
-import { isSpeakerPod } from '../../daemon/speaker-pods.ts'
+import { isSpeakerPod, RETIRED_BY_ANNOTATION } from '../../daemon/speaker-pods.ts'
 import { hasKubeErrorCode, type KubeApi, KubeError } from '../../kube/api.ts'
 import { type ApiResource, DAEMON_SETS, DEPLOYMENTS, defineResource, PODS } from '../../kube/api-resources.ts'
 import { listAllObjects } from '../../kube/list.ts'
@@ -32,11 +32,6 @@ export type FrrRemovalOptions = Readonly<{
   log: Log
 }>
 
-/**
- * Annotation by which the metallb-ts chart marks the FRR DaemonSet for removal. A rollback to MetalLB's chart removes
- * it, and the DaemonSet is then left alone.
- */
-const RETIRED_BY_ANNOTATION = 'metallb.io/retired-by'
 const POLL_INTERVAL_MS = 1000
 const RETRY_DELAY_MS = 5000
 /**

@@ -17,6 +17,9 @@ import {
 import { findUnresponsiveSpeakers } from '../speaker-liveness.ts'
 import { type CheckOutcome, type ClusterSnapshot, type DoctorCheck, defineCheck } from './check.ts'
 
+/** Time that a speaker Pod gets for one step of a take-over. It allows for the node's first pull of our image. */
+const TAKE_OVER_GRACE_MS = 120_000
+
 export const CONTROLLER_PODS_CHECK = defineCheck({
   group: 'cluster',
   subject: 'Controller Pods',
@@ -88,7 +91,28 @@ function checkSpeakerPods(snapshot: ClusterSnapshot): CheckOutcome {
     return [createFinding('speakerNotReady', message, { concerns, sharedMessage })]
   })
 
-  return { findings, summary: `${pods.filter(({ isReady }) => isReady).length} of ${pods.length} ready` }
+  return {
+    findings: [...checkTakeOver(snapshot, pods), ...findings],
+    summary: `${pods.filter(({ isReady }) => isReady).length} of ${pods.length} ready`,
+  }
+}
+
+/** Reports the nodes that hold up a take-over from MetalLB, because they are down or their speaker Pod is stuck. */
+function checkTakeOver(
+  { takeOverNodes, overview, nowMs }: ClusterSnapshot,
+  speakers: readonly ComponentPod[],
+): readonly Finding[] {
+  const stuck = speakers.filter(
+    (pod) => (!pod.isReady || pod.isTerminating) && nowMs - pod.changedMs > TAKE_OVER_GRACE_MS,
+  )
+
+  return overview.nodes.flatMap(({ name, ready }) => {
+    const isBlocked = !ready || stuck.some(({ node }) => node === name)
+    if (!isBlocked || !takeOverNodes?.includes(name)) return []
+
+    const message = `The take-over from MetalLB has stalled on ${name}. Repair the node or its speaker Pod, or delete the Node. To roll back instead, use "kubectl metallb revert-to-metallb".`
+    return createFinding('takeOverStalled', message, { concerns: [`Node ${name}`] })
+  })
 }
 
 /** Checks that the Pods of a Deployment exist and are ready. Without a `workload`, missing Pods go unnoticed. */
