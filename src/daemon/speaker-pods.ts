@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Identifies speaker Pods by their labels, and MetalLB's FRR DaemonSet by its annotation. */
+/** Identifies speaker Pods by their labels. */
 import type { V1Pod } from '@kubernetes/client-node'
 import type { Json } from '../lib/kube-json.ts'
 
@@ -9,12 +9,6 @@ import type { Json } from '../lib/kube-json.ts'
  */
 const COMPONENT_LABELS = ['component', 'app.kubernetes.io/component']
 const SPEAKER = 'speaker'
-
-/**
- * Annotation by which the metallb-ts chart marks the FRR DaemonSet for removal. A rollback to MetalLB's chart removes
- * it, and the DaemonSet is then left alone.
- */
-export const RETIRED_BY_ANNOTATION = 'metallb.io/retired-by'
 
 /** Label selectors that together match all speaker Pods. Each one matches the Pods of some installation methods. */
 export const SPEAKER_POD_LABEL_SELECTORS: readonly string[] = COMPONENT_LABELS.map((label) => `${label}=${SPEAKER}`)

@@ -4,7 +4,7 @@
  * separate DaemonSet. A router accepts one session per node, so a metallb-ts speaker can only connect after FRR has
  * left its node. Nodes are migrated one at a time, so that the others keep their routes.
  */
-import type { V1DaemonSet, V1NodeSelectorTerm, V1Pod } from '@kubernetes/client-node'
+import type { V1Pod } from '@kubernetes/client-node'
 import { isMetallbTsPod } from '../../daemon/speaker-pods.ts'
 import { isPodReady, type Json } from '../../lib/kube-json.ts'
 
@@ -87,40 +87,4 @@ export function parseSpeakerPodMigrationState(pod: Json<V1Pod>): SpeakerPodMigra
     isMetallbTs: isMetallbTsPod(pod),
     isReady: isPodReady(pod),
   }
-}
-
-const REQUIRED = 'requiredDuringSchedulingIgnoredDuringExecution'
-const NAME = 'metadata.name'
-
-/** Returns the nodes that a DaemonSet's node affinity excludes by name. */
-export function parseDaemonSetExcludedNodes(daemonSet: Json<V1DaemonSet>): ReadonlySet<string> {
-  const [term] = getNodeSelectorTerms(daemonSet)
-  const exclusions = (term?.matchFields ?? []).filter(({ operator }) => operator === 'NotIn')
-  return new Set(exclusions.flatMap(({ values }) => values ?? []))
-}
-
-/**
- * Builds a merge patch that excludes one more node from a DaemonSet, so that its Pod there is deleted. The patch sets
- * the `OnDelete` update strategy, because the template change would otherwise restart the other Pods. Each node needs a
- * separate `matchFields` entry, which accepts only one value.
- */
-export function buildNodeExclusionPatch(daemonSet: Json<V1DaemonSet>, node: string): object {
-  const requirement = { key: NAME, operator: 'NotIn', values: [node] }
-  const existing = getNodeSelectorTerms(daemonSet)
-  // The terms are alternatives, so each must exclude the node. A DaemonSet without terms gets an empty one for that.
-  const terms: typeof existing = existing.length === 0 ? [{}] : existing
-  const nodeSelectorTerms = terms.map((term) => ({
-    ...term,
-    matchFields: [...(term.matchFields ?? []), requirement],
-  }))
-
-  const affinity = { nodeAffinity: { [REQUIRED]: { nodeSelectorTerms } } }
-  return {
-    metadata: { resourceVersion: daemonSet.metadata?.resourceVersion ?? '' },
-    spec: { updateStrategy: { type: 'OnDelete', rollingUpdate: null }, template: { spec: { affinity } } },
-  }
-}
-
-function getNodeSelectorTerms(daemonSet: Json<V1DaemonSet>): readonly Json<V1NodeSelectorTerm>[] {
-  return daemonSet.spec?.template?.spec?.affinity?.nodeAffinity?.[REQUIRED]?.nodeSelectorTerms ?? []
 }

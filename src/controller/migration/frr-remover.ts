@@ -2,9 +2,15 @@
 /** Removes MetalLB's FRR from the nodes one at a time, as planned by frr-removal-plan.ts, and then deletes its DaemonSet. */
 
 import type { V1DaemonSet, V1Pod } from '@kubernetes/client-node'
-import { isSpeakerPod, RETIRED_BY_ANNOTATION } from '../../daemon/speaker-pods.ts'
+import { isSpeakerPod } from '../../daemon/speaker-pods.ts'
 import { hasKubeErrorCode, type KubeApi, KubeError } from '../../kube/api.ts'
-import { type ApiResource, DAEMON_SETS, DEPLOYMENTS, defineResource, PODS } from '../../kube/api-resources.ts'
+import { type ApiResource, DAEMON_SETS, DEPLOYMENTS, PODS } from '../../kube/api-resources.ts'
+import {
+  buildNodeExclusionPatch,
+  FRR_CONFIGURATIONS,
+  parseDaemonSetExcludedNodes,
+  RETIRED_BY_ANNOTATION,
+} from '../../kube/frr-k8s.ts'
 import { listAllObjects } from '../../kube/list.ts'
 import { deleteObject, getObject, patchObject } from '../../kube/objects.ts'
 import { type Clock, sleep } from '../../lib/clock.ts'
@@ -13,9 +19,7 @@ import type { Log } from '../../lib/log.ts'
 import { TimeSlicer } from '../../lib/time-slicer.ts'
 import { WEBHOOK_CONFIGURATION_RESOURCE } from '../webhooks/ca-injection.ts'
 import {
-  buildNodeExclusionPatch,
   type FrrRemovalStep,
-  parseDaemonSetExcludedNodes,
   parseSpeakerPodMigrationState,
   planFrrRemovalStep,
   type SpeakerPodMigrationState,
@@ -49,12 +53,6 @@ const SESSION_SETUP_MS = 10_000
  * an FRRConfiguration.
  */
 const FRR_WEBHOOK_CONFIGURATION = 'frr-k8s-validating-webhook-configuration'
-/**
- * MetalLB's speakers write one FRRConfiguration per node, named `metallb-NODE`. These objects are deleted, because they
- * would delay a rollback to MetalLB. FRR would connect to the router while the node's metallb-ts speaker still has the
- * session. The router would refuse FRR, and FRR retries only after two minutes.
- */
-const FRR_CONFIGURATIONS = defineResource('frrk8s.metallb.io/v1beta1', 'frrconfigurations', 'FRRConfiguration')
 
 /**
  * Removes MetalLB's FRR node by node. Resolves when the DaemonSet is deleted or not marked for removal, or when
