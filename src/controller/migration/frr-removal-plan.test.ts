@@ -43,6 +43,27 @@ const CASES: readonly TestCase[] = [
     step: 'wait: the speaker of c is not ready',
   },
   {
+    name: 'does not let a node that is down keep FRR on a node whose speaker was replaced',
+    frr: ['a b c', 'c'],
+    speakers: { a: 'old', b: 'ready', c: 'new' },
+    sinceLastExclusionMs: 30_000,
+    step: 'exclude b',
+  },
+  {
+    name: 'does not let a speaker that stays unready keep FRR on another node',
+    frr: ['a b', 'c'],
+    speakers: { a: 'new', b: 'ready', c: 'new' },
+    sinceLastExclusionMs: 30_000,
+    step: 'exclude b',
+  },
+  {
+    name: 'leaves FRR on the other nodes if no new speaker becomes ready',
+    frr: ['a b', 'c'],
+    speakers: { a: 'new', b: 'new', c: 'new' },
+    sinceLastExclusionMs: 600_000,
+    step: 'wait: the speaker of c is not ready',
+  },
+  {
     name: 'allows time for the sessions of a speaker that was already ready',
     frr: ['a b', 'c'],
     speakers: { a: 'ready', b: 'ready', c: 'ready' },

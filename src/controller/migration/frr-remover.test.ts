@@ -108,10 +108,17 @@ for (const { name, unreadyAtMs, isUnavailable } of DELETION_DELAY_CASES) {
   })
 }
 
-test('removeLegacyFrr leaves a DaemonSet without the retired-by annotation alone', async () => {
+test('removeLegacyFrr leaves a DaemonSet alone until it has the retired-by annotation again', async () => {
   const api = new FakeCluster({})
-  await start(api).finished
+  const { clock, finished } = start(api)
+
+  await clock.advance(60_000)
   assert.deepEqual(api.done, [])
+
+  api.daemonSet = new FakeCluster().daemonSet
+  await clock.advance(70_000)
+  await finished
+  assert.equal(api.daemonSet, null)
 })
 
 test('removeLegacyFrr logs and retries API errors, and resumes under the next leader', async () => {

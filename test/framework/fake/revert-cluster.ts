@@ -55,6 +55,8 @@ type Behavior = {
   helmFailsAt: number | null
   /** The status of the release's last revision. */
   releaseStatus?: string
+  /** What the chart renders besides the speakers. */
+  otherManifests?: readonly object[]
 }
 
 export class FakeRevertCluster {
@@ -154,8 +156,9 @@ export class FakeRevertCluster {
 
   #putSpeaker(node: string, pod: Readonly<{ name: string; generation: string; announcesLayer2: boolean }>): void {
     const labels = { component: 'speaker', 'pod-template-generation': pod.generation }
+    const creationTimestamp = new Date(this.context.clock.wallMs()).toISOString()
     this.api.put(PODS, {
-      metadata: { ...buildOwnedMetadata(pod.name, 'speakers'), uid: pod.name, labels },
+      metadata: { ...buildOwnedMetadata(pod.name, 'speakers'), uid: pod.name, labels, creationTimestamp },
       spec: { nodeName: node },
       status: READY,
     })
@@ -188,7 +191,10 @@ export class FakeRevertCluster {
 
     const isOnDelete = this.behavior.honorsStrategy && args.some((arg) => arg.endsWith('=OnDelete'))
     const strategy = isOnDelete ? 'OnDelete' : 'RollingUpdate'
-    if (args.includes('--dry-run=server')) return JSON.stringify({ manifest: stringify(this.#buildSpeakers(strategy)) })
+    if (args.includes('--dry-run=server')) {
+      const manifests = [this.#buildSpeakers(strategy), ...(this.behavior.otherManifests ?? [])]
+      return JSON.stringify({ manifest: manifests.map((manifest) => stringify(manifest)).join('---\n') })
+    }
 
     if (this.behavior.helmFailsAt === this.log.length) throw new OperationalError({ code: 'helmFailed' }, 'Helm failed')
     this.log.push(args.join(' '))

@@ -7,6 +7,7 @@ import {
   BGP_PEERS,
   BGP_SESSION_STATES,
   CONFIGURATION_STATES,
+  NODES,
   SERVICE_BGP_STATUSES,
 } from '../../../kube/api-resources.ts'
 
@@ -63,7 +64,7 @@ test('runRevert in native mode stops after the first node until the operator con
     assert.deepEqual(listReplacedNodes(cluster), ['n1'])
     assert.match(context.stdout, /These cannot be verified:\n.*you are asked after the first node/)
     assert.match(context.stdout, /^n1: .*; 3 of 3 BGP sessions are confirmed to be up$/m)
-    assert.match(context.stderr, /^error: nobody has confirmed that node n1 announces$/m)
+    assert.match(context.stderr, /^error: nobody has confirmed that node n1 announces; confirm it in a terminal$/m)
     assert.match(
       context.stderr,
       /^If a router requires GTSM.*speaker:\n +kubectl --context=prod -n metallb-system delete pod new-n1$/m,
@@ -115,7 +116,41 @@ for (const releaseStatus of ['pending-upgrade', 'pending-rollback']) {
     const command = `kubectl --context=prod -n metallb-system delete secret -l owner=helm,name=lb,status=${releaseStatus}`
     assert.equal(
       cluster.context.stderr,
-      `error: the Helm release lb has the status ${releaseStatus}. If no Helm is running, do not use helm rollback, but delete that revision and run this command again: ${command}\n`,
+      `error: the Helm release lb has the status ${releaseStatus}. If no Helm is running, do not use helm rollback, but delete that revision and repeat the command that was interrupted: ${command}\n`,
     )
+  })
+}
+
+test('runRevert changes nothing while the last Helm upgrade is a failed one, such as a take-over that timed out', async () => {
+  const cluster = new FakeRevertCluster({ releaseStatus: 'failed' })
+
+  assert.deepEqual([await cluster.run(), cluster.log, cluster.api.writes], [2, [], []])
+  assert.match(cluster.context.stderr, /last upgrade of the Helm release lb has failed.* without --wait/)
+})
+
+test('runRevert resumes after its own Helm upgrade has failed', async () => {
+  const cluster = new FakeRevertCluster({ helmFailsAt: 0 })
+  assert.equal(await cluster.run(), 2)
+
+  Object.assign(cluster.behavior, { helmFailsAt: null, releaseStatus: 'failed' })
+
+  assert.equal(await cluster.run(), 0)
+})
+
+for (const status of ['Unknown', 'False']) {
+  test(`runRevert changes nothing until a node whose condition Ready is ${status} is skipped`, async () => {
+    const cluster = new FakeRevertCluster()
+    const putNode = (name: string, ready: string) =>
+      cluster.api.put(NODES, { metadata: { name }, status: { conditions: [{ type: 'Ready', status: ready }] } })
+    putNode('n1', 'True')
+    putNode('n2', status)
+    putNode('without-speaker', status)
+
+    assert.deepEqual([await cluster.run({ isConfirmed: true }), cluster.log, cluster.api.writes], [2, [], []])
+    assert.match(cluster.context.stderr, /^error: node n2 is not Ready; repair or delete it, or add --skip-node n2$/m)
+
+    await cluster.run({ skippedNodes: ['n2'] })
+
+    assert.deepEqual(listReplacedNodes(cluster), ['n1', 'n2'])
   })
 }
