@@ -35,6 +35,9 @@ export type FrrRemovalStep =
   | Readonly<{ type: 'delete' }>
   | Readonly<{ type: 'wait'; reason: string }>
 
+/** Time after its exclusion at which a node that has not finished its migration counts as stuck. */
+const NODE_TIMEOUT_MS = 30_000
+
 /** Returns the next step in removing MetalLB's FRR: exclude a node, wait, or delete the DaemonSet. */
 export function planFrrRemovalStep({
   running,
@@ -43,7 +46,16 @@ export function planFrrRemovalStep({
   sinceLastExclusionMs,
   sessionSetupMs,
 }: FrrRemovalState): FrrRemovalStep {
-  // The nodes that are already excluded must finish their migration before anything else happens.
+  // FRR can leave a node whose speaker has been replaced by one of metallb-ts.
+  const candidates = [...running].filter((node) => speakers.get(node)?.isMetallbTs && !excluded.has(node)).toSorted()
+
+  // The routes of these nodes do not follow the Services until FRR leaves, so a stuck node must not hold them up.
+  const readyCandidate = candidates.find((node) => isReady(speakers, node))
+  if (readyCandidate !== undefined && sinceLastExclusionMs >= NODE_TIMEOUT_MS) {
+    return { type: 'exclude', node: readyCandidate }
+  }
+
+  // Otherwise, the nodes that are already excluded must finish their migration first.
   const terminating = [...excluded].find((node) => running.has(node))
   if (terminating !== undefined) return wait(`the FRR Pod on ${terminating} is terminating`)
 
@@ -57,8 +69,6 @@ export function planFrrRemovalStep({
 
   if (running.size === 0) return { type: 'delete' }
 
-  // FRR can leave a node whose speaker has been replaced by one of metallb-ts.
-  const candidates = [...running].filter((node) => speakers.get(node)?.isMetallbTs === true).toSorted()
   // Prefer a speaker that is not ready: it is waiting for its sessions, and blocks the speaker rollout.
   const next = candidates.find((node) => !isReady(speakers, node)) ?? candidates[0]
   if (next !== undefined) return { type: 'exclude', node: next }
