@@ -55,11 +55,11 @@ const SESSION_SETUP_MS = 10_000
 const FRR_WEBHOOK_CONFIGURATION = 'frr-k8s-validating-webhook-configuration'
 
 /**
- * Removes MetalLB's FRR node by node. Resolves when the DaemonSet is deleted or not marked for removal, or when
- * `signal` aborts because leadership was lost.
+ * Removes MetalLB's FRR node by node. Resolves when the DaemonSet is deleted, or when `signal` aborts because
+ * leadership was lost.
  */
 export async function removeLegacyFrr(options: FrrRemovalOptions, signal: AbortSignal): Promise<void> {
-  const { clock, log, name } = options
+  const { api, namespace, name, clock, log } = options
   let excludedAtMs = clock.monotonicMs()
   /** When the DaemonSet is to be deleted, or null while some node still needs it. */
   let deleteAtMs: number | null = null
@@ -67,8 +67,14 @@ export async function removeLegacyFrr(options: FrrRemovalOptions, signal: AbortS
 
   while (!signal.aborted) {
     try {
-      const daemonSet = await fetchDaemonSet(options, signal)
+      const daemonSet = await getObject(api, DAEMON_SETS, { namespace, name, signal })
       if (daemonSet === null) return
+
+      // A rollback has begun. If it is abandoned, the next upgrade restores the annotation.
+      if (!daemonSet.metadata?.annotations?.[RETIRED_BY_ANNOTATION]) {
+        await sleep(clock, RETRY_DELAY_MS, signal)
+        continue
+      }
 
       const sinceLastExclusionMs = clock.monotonicMs() - excludedAtMs
       const sessionSetupMs = options.hasPeers() ? SESSION_SETUP_MS : 0
@@ -79,7 +85,7 @@ export async function removeLegacyFrr(options: FrrRemovalOptions, signal: AbortS
       if (description !== lastLogged) {
         log.info(`removing MetalLB's FRR from the nodes: ${description}`, {
           event: 'oldFrr',
-          object: `DaemonSet/${options.namespace}/${name}`,
+          object: `DaemonSet/${namespace}/${name}`,
         })
       }
       lastLogged = description
@@ -111,15 +117,6 @@ function describeStep(step: FrrRemovalStep): string {
   if (step.type === 'wait') return `waiting: ${step.reason}`
   if (step.type === 'exclude') return `removing it from ${step.node}`
   return `removed from all nodes, deleting its DaemonSet in ${DELETION_DELAY_MS / 1000} s`
-}
-
-/** Returns the FRR DaemonSet, or null if it does not exist or is not marked for removal. */
-async function fetchDaemonSet(
-  { api, namespace, name }: FrrRemovalOptions,
-  signal: AbortSignal,
-): Promise<Json<V1DaemonSet> | null> {
-  const found = await getObject(api, DAEMON_SETS, { namespace, name, signal })
-  return found?.metadata?.annotations?.[RETIRED_BY_ANNOTATION] ? found : null
 }
 
 type NodePods = Readonly<{

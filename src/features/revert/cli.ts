@@ -28,8 +28,9 @@ const HELP: CommandHelp = {
   description: [
     "Upgrade a Helm release to MetalLB's chart, and replace the speakers one node at a time.",
     'Before it changes anything, the command refuses a configuration that this MetalLB version would reject in the BGP ' +
-      'mode that the values select. It lists the features in use that will stop working and the announcements that ' +
-      'it cannot verify, and asks for confirmation if there are any.',
+      'mode that the values select, and a node that is down unless you skip it. It lists the features in use that will ' +
+      'stop working, the announcements that it cannot verify and the Services that will be unreachable, and asks for ' +
+      'confirmation if there are any.',
     "Before each further node, it verifies that MetalLB's speaker on the last one announces again, and asks you if it " +
       'cannot tell. In native BGP mode, it always asks about the first node. If it stops, run it again to resume. At the end, it names what metallb-ts has left behind.',
     "Without a release, it only replaces the speakers, after you have applied MetalLB's manifests with the update " +
@@ -67,7 +68,7 @@ function defineRevertCommand(): DocumentedCommand {
     .option('--check-manifests <file>', "only check the cluster against MetalLB's manifests in this file")
     .option('--metallb-version <version>', "MetalLB's version (default: from the image tag or the chart)")
     .addOption(createDurationOption('--timeout <duration>', 'how long to wait for each node', '5m'))
-    .option('--skip-node <node>', 'replace the speaker of this node without verifying it; may be repeated', collect)
+    .option('--skip-node <node>', 'replace the speaker of this node, which is down, without verifying it; may be repeated', collect)
     .addOption(createDryRunOption('only print the checks and the plan'))
     .option('-y, --yes', 'start without confirmation; does not continue past a node that cannot be verified')
     .action(() => runRevertCommand(command))

@@ -7,7 +7,7 @@ import { parseAllDocuments } from 'yaml'
 import type { ConnectionOptions } from '../../../cli/cluster/cluster.ts'
 import { createUsageError } from '../../../cli/exit-codes-and-output.ts'
 import { getErrorCode, OperationalError } from '../../../lib/errors.ts'
-import { tryParseJson } from '../../../lib/unstructured.ts'
+import { getNestedField, tryParseJson } from '../../../lib/unstructured.ts'
 import { quoteUserString } from '../../../model/message-format.ts'
 import { WorkloadFields } from '../../../model/object-schemas.ts'
 import { lenientObject, RawText } from '../../../model/schema.ts'
@@ -102,14 +102,17 @@ function describeHelmFailure(error: ExecFileException, stderr: string): string {
 /** `helm get metadata` prints `applyMethod` and `status`, and `helm upgrade` prints `manifest`. */
 const HelmOutput = lenientObject({ applyMethod: RawText, status: RawText, manifest: RawText })
 
-/** Returns the speaker DaemonSet of a YAML stream. Throws an OperationalError with code `unknownTarget`. */
-export function findSpeakerManifest(text: string, source: string): unknown {
+/** Returns the first DaemonSet of a YAML stream that has a container of this name. */
+function findDaemonSet(text: string, container: string): unknown {
   const objects = parseAllDocuments(text).map((document): unknown =>
     document.errors.length > 0 ? null : document.toJS(),
   )
-  const found = objects.find(
-    (item) => v.parse(WorkloadFields, item).kind === 'DaemonSet' && findContainer(item, 'speaker'),
-  )
+  return objects.find((item) => v.parse(WorkloadFields, item).kind === 'DaemonSet' && findContainer(item, container))
+}
+
+/** Returns the speaker DaemonSet of a YAML stream. Throws an OperationalError with code `unknownTarget`. */
+export function findSpeakerManifest(text: string, source: string): unknown {
+  const found = findDaemonSet(text, 'speaker')
   if (found !== undefined) return found
 
   throw new OperationalError(
@@ -123,6 +126,8 @@ export class HelmRelease {
   readonly name: string
   readonly #runHelm: HelmRunner
   readonly #args: readonly string[]
+  /** The YAML stream that `renderSpeakers` has rendered. */
+  #manifest = ''
 
   /** `args` is the complete command line of the upgrade, which `open` builds. */
   constructor(name: string, runHelm: HelmRunner, args: readonly string[]) {
@@ -131,12 +136,15 @@ export class HelmRelease {
     this.#args = args
   }
 
-  /** Looks up an existing release. Throws if an operation on it is pending, as after Helm was killed. */
+  /**
+   * Looks up an existing release. Throws if an operation on it is pending, as after Helm was killed, or if its last
+   * upgrade has failed. `isResumed` means that such an upgrade was part of this revert.
+   */
   static async open(
     runHelm: HelmRunner,
     namespace: string,
     { release, chart, flags }: HelmUpgrade,
-    connection: ConnectionOptions = {},
+    { connection = {}, isResumed = false }: Readonly<{ connection?: ConnectionOptions; isResumed?: boolean }> = {},
   ): Promise<HelmRelease> {
     const scope = `--namespace=${namespace}`
     const metadata = tryParseJson(await runHelm(['get', 'metadata', release, scope, '--output=json']))
@@ -148,7 +156,16 @@ export class HelmRelease {
       throw new OperationalError(
         { code: 'helmFailed' },
         `the Helm release ${release} has the status ${status}. If no Helm is running, do not use helm rollback, but delete ` +
-          `that revision and run this command again: ${deleteCommand}`,
+          `that revision and repeat the command that was interrupted: ${deleteCommand}`,
+      )
+    }
+
+    // Helm removes only what its last successful revision has, which is still MetalLB's after a take-over has timed out.
+    if (status === 'failed' && !isResumed) {
+      throw new OperationalError(
+        { code: 'helmFailed' },
+        `the last upgrade of the Helm release ${release} has failed, so Helm would not undo its changes. First upgrade ` +
+          'to the chart of metallb-ts again, with your values and without --wait',
       )
     }
 
@@ -165,13 +182,19 @@ export class HelmRelease {
     // Some Helm versions report the download of an OCI chart on stdout, before the JSON document.
     const jsonStart = Math.max(0, output.search(/^\{/m))
     const release = tryParseJson(output.slice(jsonStart))
+    this.#manifest = v.parse(HelmOutput, release).manifest
 
-    const daemonSet = findSpeakerManifest(v.parse(HelmOutput, release).manifest, 'the chart with these values')
+    const daemonSet = findSpeakerManifest(this.#manifest, 'the chart with these values')
     if (v.parse(WorkloadFields, daemonSet).spec.updateStrategy.type === 'OnDelete') return daemonSet
     throw createUsageError(
       'the chart ignores speaker.updateStrategy.type, so Helm would replace all speakers without verification. Upgrade ' +
         "the release yourself with the speakers' update strategy OnDelete, and then run this command without a release",
     )
+  }
+
+  /** Returns the affinity that the user's values give to the Pods with FRR, if any. `renderSpeakers` must have run. */
+  getFrrAffinity(): unknown {
+    return getNestedField(findDaemonSet(this.#manifest, 'frr'), 'spec', 'template', 'spec', 'affinity')
   }
 
   /** Installs MetalLB, but leaves the running speakers in place. */

@@ -134,17 +134,12 @@ export async function listDaemonPods(api: KubeApi, daemonSet: Json<V1DaemonSet>)
     .filter(({ node }) => node !== '')
 }
 
-/** Returns whether a DaemonSet or Deployment has Pods, and all of them are up to date and ready. */
-export function isRolledOut({ metadata, status }: Json<V1DaemonSet | V1Deployment>): boolean {
-  if (!status) return false
-
-  const { desired, updated, ready } =
-    'desiredNumberScheduled' in status
-      ? { desired: status.desiredNumberScheduled, updated: status.updatedNumberScheduled, ready: status.numberReady }
-      : { desired: status.replicas ?? 0, updated: status.updatedReplicas, ready: status.readyReplicas }
-  const isObserved = (status.observedGeneration ?? 0) >= (metadata?.generation ?? 0)
-  const areAllUpToDateAndReady = updated === desired && ready === desired
-  return isObserved && desired > 0 && areAllUpToDateAndReady
+/** Returns whether a Deployment has Pods, and all of them are up to date and ready. */
+function isRolledOut({ metadata, status }: Json<V1Deployment>): boolean {
+  const { replicas = 0, updatedReplicas, readyReplicas, observedGeneration = 0 } = status ?? {}
+  const isObserved = observedGeneration >= (metadata?.generation ?? 0)
+  const areAllUpToDateAndReady = updatedReplicas === replicas && readyReplicas === replicas
+  return isObserved && replicas > 0 && areAllUpToDateAndReady
 }
 
 /** Reads the Pods and status objects that show whether MetalLB has taken over. */

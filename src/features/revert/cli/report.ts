@@ -3,7 +3,7 @@
 
 import type { ConnectionOptions } from '../../../cli/cluster/cluster.ts'
 import { quoteShellArgument } from '../../../diagnostics/suggested-object-edit.ts'
-import { formatList } from '../../../model/message-format.ts'
+import { formatList, formatNamedList } from '../../../model/message-format.ts'
 import type { NodeBaseline } from './checkpoint.ts'
 import type { Leftover } from './leftovers.ts'
 import { isAtLeast, type RevertTarget } from './target.ts'
@@ -50,6 +50,15 @@ export function listVerificationGaps(target: RevertTarget, kinds: ReadonlySet<st
   return gaps.filter(({ applies }) => applies)
 }
 
+/** Says what clients lose if frr-k8s has to wait for the BFD port. Only one node announces each of the `services`. */
+export function describeBfdDowntime(services: readonly string[]): readonly string[] {
+  const eachNode =
+    'Each node in turn lacks its BGP routes for about 35 s, because frr-k8s can start only when our speaker has freed the BFD port.'
+  if (services.length === 0) return [eachNode]
+
+  return [eachNode, `Only one node announces ${formatNamedList('Service', services)}, so expect an outage that long.`]
+}
+
 /** Lists the steps of a revert. `release` is null without Helm. */
 export function listPlanSteps(release: string | null, nodes: readonly string[]): readonly string[] {
   const replace =
@@ -71,7 +80,7 @@ export type StoppedState = Readonly<{
   /** The speaker Pods, or null if they could not be read. */
   speakers: readonly PodSummary[] | null
   pending: NodeBaseline | null
-  /** Whether MetalLB rejects the configuration, which no flag gets past. */
+  /** Whether MetalLB rejects the configuration. */
   isRejected: boolean
 }>
 
@@ -98,7 +107,6 @@ export function describeStoppedRevert(
         `  ${formatKubectl(['-n', namespace, 'delete', 'pod', pod.name], connection)}`,
       )
     }
-    lines.push(`To continue without verifying ${node}, add --skip-node ${node}.`)
   }
 
   const undo =

@@ -18,6 +18,7 @@ const NEW: PodSummary = {
   node: 'n1',
   createdMs: Date.parse(CREATED),
   isUpdated: true,
+  isRunning: true,
   isReady: true,
   isTerminating: false,
 }

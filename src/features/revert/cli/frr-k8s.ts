@@ -1,0 +1,49 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Brings frr-k8s back. Every function throws KubeError. */
+import { ignoreNotFound } from '../../../kube/api.ts'
+import { BGP_PEERS, DAEMON_SETS, SERVICE_BGP_STATUSES } from '../../../kube/api-resources.ts'
+import { FRR_CONFIGURATIONS, parseDaemonSetExcludedNodes, RETIRED_BY_ANNOTATION } from '../../../kube/frr-k8s.ts'
+import { deleteObject, updateObject } from '../../../kube/objects.ts'
+import { type Installation, listIfServed, readFrrDaemonSet } from './read-cluster.ts'
+import type { RevertTarget } from './target.ts'
+import { getServiceKey } from './verification.ts'
+
+/**
+ * Undoes an unfinished removal of frr-k8s, and gives its Pods the user's own `affinity` again. Helm would keep the
+ * controller's exclusions of nodes, and would then restart all FRR Pods because their template differs.
+ */
+export async function cancelFrrRemoval(
+  installation: Installation,
+  target: RevertTarget,
+  affinity: unknown,
+): Promise<void> {
+  const { api, namespace } = installation
+  const daemonSet = await readFrrDaemonSet(installation, target)
+  const { [RETIRED_BY_ANNOTATION]: retiredBy, ...annotations } = daemonSet?.metadata?.annotations ?? {}
+  if (!daemonSet || !retiredBy) return
+
+  const { metadata, spec } = daemonSet
+  const template = { ...spec?.template, spec: { ...spec?.template.spec, affinity } }
+  const object = { metadata: { ...metadata, annotations }, spec: { ...spec, template } }
+  await updateObject(api, DAEMON_SETS, { namespace, name: metadata?.name ?? '', object })
+
+  for (const node of parseDaemonSetExcludedNodes(daemonSet)) {
+    await ignoreNotFound(deleteObject(api, FRR_CONFIGURATIONS, { namespace, name: `metallb-${node}` }))
+  }
+}
+
+/** Returns whether our speakers have the BFD port, without which frr-k8s cannot become ready. */
+export async function isFrrBlockedByBfd({ api, namespace }: Installation, target: RevertTarget): Promise<boolean> {
+  const peers = await listIfServed(api, BGP_PEERS, namespace)
+  return target.bgpMode === 'frr-k8s' && peers.some(({ spec }) => spec?.bfdProfile)
+}
+
+/** Returns the keys of the Services that exactly one node announces by BGP, not counting the `skippedNodes`. */
+export async function listSingleNodeServices(
+  { api, namespace }: Installation,
+  skippedNodes: readonly string[],
+): Promise<readonly string[]> {
+  const statuses = await listIfServed(api, SERVICE_BGP_STATUSES, namespace)
+  const counted = statuses.filter(({ status }) => !skippedNodes.includes(status?.node ?? ''))
+  return [...Map.groupBy(counted, getServiceKey)].flatMap(([key, { length }]) => (length === 1 ? key : []))
+}
