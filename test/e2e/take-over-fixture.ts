@@ -45,6 +45,14 @@ const ROOT = join(import.meta.dirname, '../..')
 export const L2_SERVICE_IP = '192.168.1.240'
 export const BGP_SERVICE_IP = '198.51.100.1'
 const ROUTERS = ['192.168.1.1', '192.168.1.2']
+/** The routers offer BFD, which is patient enough for a busy machine. The hold time soon ends a dead node's session. */
+const ROUTER_SESSION = {
+  remoteAs: 64_500,
+  families: ['ipv4'],
+  isPassive: true,
+  holdS: 15,
+  bfd: { intervalMs: 1000, multiplier: 5 },
+} as const
 const RANGE = '198.51.100.0/24'
 /** Linux's default ip_local_port_range. */
 const EPHEMERAL_PORTS = { first: 32_768, last: 60_999 }
@@ -110,7 +118,7 @@ async function startRouters(directory: string, nodes: readonly string[]): Promis
   for (const router of routers) {
     const { address } = router.host.config
     const neighbors = nodes.map((node) => {
-      return { address: node, localAddress: address, remoteAs: 64_500, families: ['ipv4'], isPassive: true } as const
+      return { ...ROUTER_SESSION, address: node, localAddress: address }
     })
     const extra = router.kind === 'bird' ? BIRD_ECMP_CONFIG : FRR_EXTRA
     await router.start({ asn: 64_501, routerId: address, neighbors, extra })
@@ -127,7 +135,7 @@ function createRouter(
   // FRR's daemons run as separate users, which cannot access the test's directory.
   const options = { host, directory: isBird ? join(directory, host.name) : join('/run', host.name), name: host.name }
   mkdirSync(options.directory)
-  return isBird ? new BirdRouter(options) : new FrrRouter(options, ['zebra'])
+  return isBird ? new BirdRouter(options) : new FrrRouter(options, ['zebra', 'bfdd'])
 }
 
 const PROBE_HOST: HostConfig = {
@@ -139,11 +147,16 @@ const PROBE_HOST: HostConfig = {
   sysctls: {},
 }
 
+/** Returns the addresses of the next hops that a router has for an address. */
+export async function listNextHops({ host }: TestRouter, ip: string): Promise<string[]> {
+  const text = await host.run(['ip', '-j', 'route', 'show', ip])
+  const routes: { gateway?: string; nexthops?: { gateway: string }[] }[] = JSON.parse(text)
+  return routes.flatMap((route) => route.nexthops ?? [route]).flatMap(({ gateway }) => gateway ?? [])
+}
+
 /** Returns the number of next hops that a router has for the BGP Service address. */
-export async function countNextHops({ host }: TestRouter): Promise<number> {
-  const text = await host.run(['ip', '-j', 'route', 'show', BGP_SERVICE_IP])
-  const routes: { gateway?: string; nexthops?: unknown[] }[] = JSON.parse(text)
-  return routes.reduce((sum, { gateway, nexthops }) => sum + (nexthops?.length ?? (gateway === undefined ? 0 : 1)), 0)
+export async function countNextHops(router: TestRouter): Promise<number> {
+  return (await listNextHops(router, BGP_SERVICE_IP)).length
 }
 
 /** Waits until every router has `count` next hops for the BGP Service address. */
@@ -284,10 +297,10 @@ export async function runHelm(admin: AdminEnvironment, helmPath: string, ...args
 }
 
 /**
- * Runs the guide's command to revert to MetalLB, using the stub chart of the given version. The values file is `null`,
+ * Returns the guide's command to revert to MetalLB, using the stub chart of the given version. The values file is `null`,
  * as for a release without values.
  */
-export async function revertToMetallb(admin: AdminEnvironment, helmPath: string, version: string): Promise<string> {
+export function buildRevertCommand(admin: AdminEnvironment, version: string): readonly string[] {
   const guide = readFileSync(join(ROOT, 'docs/tutorials/migrate-from-metallb.md'), 'utf8')
   const [command] = /^kubectl metallb revert-to-metallb .* -f \S+$/m.exec(guide) ?? []
   assert(command, 'the guide has no command to revert to MetalLB')
@@ -298,7 +311,12 @@ export async function revertToMetallb(admin: AdminEnvironment, helmPath: string,
     OLD: version,
     'old-values.yaml': values,
   }
-  const args = command.split(' ').map((arg) => substitutions[arg] ?? arg)
+  return command.split(' ').map((arg) => substitutions[arg] ?? arg)
+}
+
+/** Runs that command to its end, and returns its output. */
+export async function revertToMetallb(admin: AdminEnvironment, helmPath: string, version: string): Promise<string> {
+  const args = buildRevertCommand(admin, version)
   if (hasLayer2Status(version)) return await runAsAdmin(admin, helmPath, args)
   const { status, output } = await startAsAdmin(admin, helmPath, args, 'y').result
   assert.equal(status, 2, output)

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Tests what take-over.test.ts leaves out: the oldest MetalLB, a refused revert, a second take-over after a revert, and
- * later Helm commands. OLD_VERSIONS selects the MetalLB versions.
+ * Tests what take-over.test.ts leaves out: the oldest MetalLB, a revert under traffic, a refused one, a second
+ * take-over, and later Helm commands. OLD_VERSIONS selects the MetalLB versions.
  */
 import '../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'

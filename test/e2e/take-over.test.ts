@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Tests `helm upgrade` over a running release of MetalLB's chart, and the revert to MetalLB, under client traffic. */
+/** Tests `helm upgrade` over a running release of MetalLB's chart under client traffic, and a revert to MetalLB. */
 import '../framework/netns/enter-sandbox.ts'
+import assert from 'node:assert/strict'
 import { afterEach, before, test } from 'node:test'
+import { assertMigrationSurvives, FRR_K8S_VERSION as VERSION, MIGRATION_FAULT_ROWS } from './migration-faults.ts'
 import { createMigrationFixture, type MigrationFixture } from './take-over-fixture.ts'
-import { assertRevert, assertTakeOver, installMetallb, type PreservedState, printDebugInfo } from './take-over-steps.ts'
-
-const VERSION = '0.16.1'
+import { assertTakeOver, installMetallb, type PreservedState, printDebugInfo } from './take-over-steps.ts'
 
 let fixture: MigrationFixture
 let initialState: PreservedState
@@ -21,6 +21,8 @@ test(`helm upgrade from MetalLB ${VERSION} loses requests only while a path chan
   await assertTakeOver(context, { fixture, initialState, version: VERSION })
 })
 
-test(`reverting to MetalLB ${VERSION} loses requests only while a path changes`, async (context) => {
-  await assertRevert(context, { fixture, initialState, version: VERSION })
+const [row] = MIGRATION_FAULT_ROWS
+assert(row?.startsMigrated)
+test(row.title, async () => {
+  await assertMigrationSurvives(fixture, row)
 })

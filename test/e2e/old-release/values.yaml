@@ -5,6 +5,6 @@ version: ""
 tag: ""
 # Native BGP mode: no FRR, and only the speaker's log reports the sessions.
 native: false
-# What is announced by BGP, and to whom.
+# What is announced by BGP, and to whom. With frr-k8s, the routes follow the Services instead.
 routes: []
 routers: []

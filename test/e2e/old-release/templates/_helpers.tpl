@@ -34,57 +34,101 @@ The container with all BGP sessions of a node. FRR does not listen, and is kille
        neighbor {{ . }} remote-as 64501
       {{- end }}
        address-family ipv4 unicast
+      {{- if semverCompare "<0.16.0" .Values.version }}
       {{- range .Values.routes }}
         network {{ . }}
       {{- end }}
+      {{- end }}
       END
       {{- if semverCompare ">=0.16.0" .Values.version }}
-      until [ -e /shared/configured ]; do sleep 0.2; done
-      (while [ -e /shared/configured ]; do sleep 1; done; kill 1) &
+      # In frr-k8s, FRR does not stay up without its bfdd, and it has no router to connect to without an FRRConfiguration.
+      until [ -e /shared/bfd ] && [ -e /shared/prefixes ]; do sleep 0.2; done
+
+      configure() { vtysh -c 'configure terminal' -c 'router bgp 64500' -c 'address-family ipv4 unicast' -c "$1"; }
+      apply() {
+        for prefix in $applied; do case " $wanted " in *" $prefix "*) ;; *) configure "no network $prefix" ;; esac; done
+        for prefix in $wanted; do configure "network $prefix" || return; done
+        applied=$wanted
+      }
+      follow() {
+        sleep 3
+        while wanted=$(cat /shared/prefixes); do [ "$wanted" = "$applied" ] || apply; sleep 0.5; done
+        kill 1
+      }
+      follow &
       {{- end }}
       sleep 3
       exec /usr/lib/frr/bgpd -f /run/bgpd.conf -i /run/bgpd.pid -z /run/zserv.api -P 0 -p 0 -n -Z -S --log stdout
 {{- end }}
 
 {{/*
-A container that waits until the FRRConfiguration of its node is there. MetalLB's speakers write it when they start (POST),
-and FRR has no router to connect to without it (GET). Takes the method and the context.
+A container for the bfdd of frr-k8s, which runs whether or not a peer uses BFD. It exits while another program has the BFD
+port, so that the kubelet backs off. It sends no packets.
 */}}
-{{- define "frrConfiguration" -}}
-- name: frr-configuration
-  image: localhost/metallb-ts/speaker:{{ (last .).Values.tag }}
-  env:
-    - name: NODE
-      valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
-    - {name: NODE_EXTRA_CA_CERTS, value: /var/run/secrets/kubernetes.io/serviceaccount/ca.crt}
+{{- define "bfd" -}}
+- name: bfd
+  image: localhost/metallb-ts/speaker:{{ .Values.tag }}
+  readinessProbe: {tcpSocket: {port: 9142}, periodSeconds: 2}
   command:
     - /usr/lib/metallb/node
-    - --input-type=module
     - --eval
     - |
-      import { readFileSync, rmSync, writeFileSync } from 'node:fs'
-      import { setTimeout } from 'node:timers/promises'
-      const { NODE, KUBERNETES_SERVICE_HOST: host } = process.env
-      const authorization = `Bearer ${readFileSync('/var/run/secrets/kubernetes.io/serviceaccount/token')}`
-      const url = `https://${host}/apis/frrk8s.metallb.io/v1beta1/namespaces/metallb-system/frrconfigurations`
-      const metadata = { name: `metallb-${NODE}` }
-      const body = JSON.stringify({ apiVersion: 'frrk8s.metallb.io/v1beta1', kind: 'FRRConfiguration', metadata })
-      const headers = { authorization, 'content-type': 'application/json' }
-      const ask = {
-        GET: () => fetch(`${url}/${metadata.name}`, { headers }),
-        POST: () => fetch(url, { method: 'POST', headers, body }),
+      require('node:dgram').createSocket({ type: 'udp4', reuseAddr: true }).bind(3784, () => {
+        require('node:fs').writeFileSync('/shared/bfd', '')
+        require('node:net').createServer((probe) => probe.destroy()).listen(9142)
+      })
+{{- end }}
+
+{{/*
+A container of frr-k8s that copies the prefixes of its node's FRRConfiguration into a file for FRR. Like frr-k8s, it keeps
+them while it is not allowed to read.
+*/}}
+{{- define "frrConfigurationReader" -}}
+{{ include "script" (list "frr-configuration" "frr-k8s" .) }}
+      const { renameSync, rmSync, writeFileSync } = await import('node:fs')
+      const read = async () => {
+        const { code, spec } = await send('GET', `${FRR_CONFIGURATIONS}/metallb-${node}`)
+        if (code === 404) rmSync('/shared/prefixes', { force: true })
+        if (!spec) return
+        writeFileSync('/shared/next', spec.bgp.routers[0].prefixes.join(' '))
+        renameSync('/shared/next', '/shared/prefixes')
       }
-      const status = () => ask.{{ first . }}().then((answer) => answer.status, () => 0)
-      while (![200, 201, 409].includes(await status())) await setTimeout(500)
-      {{- if eq (first .) "GET" }}
-      // Like frr-k8s, it keeps its sessions while it is not allowed to read.
-      for (;;) {
-        const code = await status()
-        if (code === 200) writeFileSync('/shared/configured', '')
-        if (code === 404) rmSync('/shared/configured', { force: true })
-        await setTimeout(1000)
+      for (;;) await read().catch(console.error).then(() => setTimeout(1000))
+{{- end }}
+
+{{/*
+A container of MetalLB's speaker that keeps its node's FRRConfiguration in line with the Services outside the nodes'
+network. Each request needs the permissions that the speakers' account has at that moment.
+*/}}
+{{- define "frrConfigurationWriter" -}}
+{{ include "script" (list "frr-configuration" "speaker" .) }}
+      const listPrefixes = async () => {
+        const services = await send('GET', 'api/v1/namespaces/default/services')
+        const slices = await send('GET', 'apis/discovery.k8s.io/v1/namespaces/default/endpointslices')
+        const hasLocalPod = (name) => slices.items
+          .filter(({ metadata }) => metadata.labels['kubernetes.io/service-name'] === name)
+          .flatMap(({ endpoints }) => endpoints ?? [])
+          .some(({ nodeName, conditions }) => nodeName === node && conditions.ready)
+        return services.items
+          .filter(({ metadata, spec }) => spec.externalTrafficPolicy !== 'Local' || hasLocalPod(metadata.name))
+          .flatMap(({ status }) => status.loadBalancer.ingress ?? [])
+          .flatMap(({ ip }) => (ip.startsWith('192.168.1.') ? [] : `${ip}/32`))
       }
-      {{- end }}
+      const write = async () => {
+        const name = `metallb-${node}`
+        const prefixes = await listPrefixes()
+        const live = await send('GET', `${FRR_CONFIGURATIONS}/${name}`)
+        if (live.spec?.bgp.routers[0].prefixes.join() === prefixes.join()) return
+
+        const nodeSelector = { matchLabels: { 'kubernetes.io/hostname': node } }
+        const spec = { nodeSelector, bgp: { routers: [{ asn: 64500, prefixes }] } }
+        const created = { apiVersion: 'frrk8s.metallb.io/v1beta1', kind: 'FRRConfiguration', metadata: { name }, spec }
+        const { message } = live.spec
+          ? await send('PUT', `${FRR_CONFIGURATIONS}/${name}`, { ...live, spec })
+          : await send('POST', FRR_CONFIGURATIONS, created)
+        if (message) console.error(message)
+      }
+      for (;;) await write().catch(console.error).then(() => setTimeout(1000))
 {{- end }}
 
 {{/*
@@ -114,6 +158,7 @@ with its status, which the Pod owns. Takes the container's name, the field manag
       const authorization = `Bearer ${readFileSync('/var/run/secrets/kubernetes.io/serviceaccount/token')}`
       const ownerReferences = [{ apiVersion: 'v1', kind: 'Pod', name: POD, uid: POD_UID }]
       const METALLB = 'apis/metallb.io/v1beta1/namespaces/metallb-system'
+      const FRR_CONFIGURATIONS = 'apis/frrk8s.metallb.io/v1beta1/namespaces/metallb-system/frrconfigurations'
       const send = async (method, path, object) => {
         const headers = { authorization, 'content-type': `application/${method === 'PATCH' ? 'apply-patch+yaml' : 'json'}` }
         return await (await fetch(`https://${host}/${path}`, { method, headers, body: JSON.stringify(object) })).json()

@@ -20,7 +20,9 @@ spec:
         # The real Pod copies files and starts several programs: 20 to 60 s on a busy machine.
         - {name: slow-start, image: "localhost/metallb-lab/frr:1", command: [sleep, "20"]}
       containers:
-        {{- include "frrConfiguration" (list "GET" .) | nindent 8 }}
+        {{- include "frrConfigurationReader" . | nindent 8 }}
+          volumeMounts: [{name: shared, mountPath: /shared}]
+        {{- include "bfd" . | nindent 8 }}
           volumeMounts: [{name: shared, mountPath: /shared}]
         {{- include "frr" . | nindent 8 }}
           volumeMounts: [{name: shared, mountPath: /shared}]

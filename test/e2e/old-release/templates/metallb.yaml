@@ -46,10 +46,6 @@ spec:
       serviceAccountName: metallb-speaker
       terminationGracePeriodSeconds: 2
       hostNetwork: true
-      {{- if $hasFrrK8s }}
-      initContainers:
-        {{- include "frrConfiguration" (list "POST" .) | nindent 8 }}
-      {{- end }}
       containers:
         # A plain memberlist member, without BFD between speakers. It reads manifest files, which contain no BGPPeer.
         - name: speaker
@@ -82,7 +78,9 @@ spec:
         {{- if semverCompare ">=0.14.6" .Values.version }}
         {{- include "statusWriter" . | nindent 8 }}
         {{- end }}
-        {{- if not (or $hasFrrK8s .Values.native) }}
+        {{- if $hasFrrK8s }}
+        {{- include "frrConfigurationWriter" . | nindent 8 }}
+        {{- else if not .Values.native }}
         {{- include "frr" . | nindent 8 }}
         {{- end }}
       volumes:
