@@ -47,14 +47,14 @@ afterEach(async (context) => {
 })
 
 test(`Argo CD migrates from MetalLB ${VERSION} one next hop at a time, keeps the addresses, and ends Synced`, async (context) => {
-  await page.run('Step 1: Check your configuration')
+  await page.run('Step 1: Check your configuration', 'If you use frr-k8s', "Keep MetalLB's permissions")
   await assertTakeOver(context, { fixture, initialState, version: VERSION }, async () => {
     await applyApplication({ helm: { valuesObject: { image: { registry: 'localhost' } } } }, { prune: false })
     await waitForSync(fixture, 'OutOfSync')
     await handOverSessions()
     await syncWithPruning(fixture)
   })
-  await page.run('Step 4: Verify', 'Step 5: Keep the memberlist key')
+  await page.run('Step 4: Verify', 'Step 5: Keep the memberlist key', "Step 6: Remove MetalLB's permissions")
   await waitForSync(fixture)
 })
 

@@ -30,14 +30,53 @@ is therefore rendered here as it is in the cluster. Without a cluster, as in `he
 {{- end }}
 {{- end }}
 
-{{/* That name, if the controllers should remove the DaemonSet. They do not if users have their own FRRConfigurations. */}}
+{{/*
+That name, if the controllers should remove the DaemonSet. They do not if users have their own FRRConfigurations. MetalLB
+names each of its objects after the node that it selects.
+*/}}
 {{- define "metallb.retiredFrr" -}}
 {{- with include "metallb.oldFrr" . }}
 {{- $own := list }}
 {{- range (lookup "frrk8s.metallb.io/v1beta1" "FRRConfiguration" $.Release.Namespace "").items }}
-{{- if not (hasPrefix "metallb-" .metadata.name) }}{{ $own = append $own .metadata.name }}{{ end }}
+{{- $node := dig "spec" "nodeSelector" "matchLabels" "kubernetes.io/hostname" "" . }}
+{{- if ne .metadata.name (print "metallb-" $node) }}{{ $own = append $own .metadata.name }}{{ end }}
 {{- end }}
 {{- if not $own }}{{ . }}{{ end }}
+{{- end }}
+{{- end }}
+
+{{/* Not empty if the speakers' DaemonSet, or a Pod with their account, is still MetalLB's. Only ours have both labels. */}}
+{{- define "metallb.hasOldSpeaker" -}}
+{{- if .Release.IsUpgrade }}
+{{- $account := include "metallb.serviceAccount" (list . "speaker") }}
+{{- $daemonSet := lookup "apps/v1" "DaemonSet" .Release.Namespace (include "metallb.object" (list . "speaker")) }}
+{{- $pods := (lookup "v1" "Pod" .Release.Namespace "").items | default list }}
+{{- range append $pods (dig "spec" "template" dict $daemonSet) }}
+{{- $labels := dig "metadata" "labels" dict . }}
+{{- $isOld := and (eq (get $labels "app.kubernetes.io/component") "speaker") (not (hasKey $labels "component")) }}
+{{- if and $isOld (eq (dig "spec" "serviceAccountName" "" .) $account) }}yes{{ end }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{/* Binds the Role and the ClusterRole of one name to a component. Takes the context, the name and the component. */}}
+{{- define "metallb.bindRoles" -}}
+{{- $context := first . }}
+{{- $name := index . 1 }}
+{{- $account := include "metallb.serviceAccount" (list $context (last .)) }}
+{{- range list "" "Cluster" }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: {{ . }}RoleBinding
+metadata:
+  name: {{ $name }}
+  {{- if not . }}
+  namespace: {{ $context.Release.Namespace }}
+  {{- end }}
+  labels: {{ include "metallb.labels" $context | nindent 4 }}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: {{ . }}Role, name: {{ $name }}}
+subjects:
+  - {kind: ServiceAccount, name: {{ $account }}, namespace: {{ $context.Release.Namespace }}}
 {{- end }}
 {{- end }}
 
@@ -103,18 +142,49 @@ rules:
     resources: [validatingwebhookconfigurations]
     resourceNames: [frr-k8s-validating-webhook-configuration]
     verbs: [delete]
-{{- range list "" "Cluster" }}
+{{- include "metallb.bindRoles" (list $ $name "controller") }}
+{{- end }}
+{{- if and .Values.rbac.create (include "metallb.hasOldSpeaker" .) }}
+{{- $name := printf "%s-take-over" (include "metallb.fullname" .) }}
 ---
+# The RBAC permissions that MetalLB's speakers would lose before they are replaced, except those for Secrets. Our speakers
+# have the same account, so the first upgrade that finds none of MetalLB's removes them.
 apiVersion: rbac.authorization.k8s.io/v1
-kind: {{ . }}RoleBinding
+kind: ClusterRole
 metadata:
   name: {{ $name }}
-  {{- if not . }}
-  namespace: {{ $.Release.Namespace }}
-  {{- end }}
-  labels: {{ include "metallb.labels" $ | nindent 4 }}
-roleRef: {apiGroup: rbac.authorization.k8s.io, kind: {{ . }}Role, name: {{ $name }}}
-subjects:
-  - {kind: ServiceAccount, name: {{ include "metallb.serviceAccount" (list $ "controller") }}, namespace: {{ $.Release.Namespace }}}
-{{- end }}
+  labels: {{ include "metallb.labels" . | nindent 4 }}
+rules:
+  # The routes of a node. An external frr-k8s has them in another namespace.
+  - apiGroups: [frrk8s.metallb.io]
+    resources: [frrconfigurations]
+    verbs: [get, list, watch, create, update, delete]
+  - apiGroups: [""]
+    resources: [services, endpoints, nodes, namespaces]
+    verbs: [get, list, watch]
+  - apiGroups: [discovery.k8s.io]
+    resources: [endpointslices]
+    verbs: [get]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: {{ $name }}
+  namespace: {{ .Release.Namespace }}
+  labels: {{ include "metallb.labels" . | nindent 4 }}
+rules:
+  - apiGroups: [""]
+    resources: [configmaps]
+    verbs: [get, list, watch]
+  - apiGroups: [metallb.io]
+    resources: [ipaddresspools, l2advertisements, bgpadvertisements, bgppeers, bfdprofiles, communities]
+    verbs: [get]
+  - apiGroups: [metallb.io]
+    resources:
+      {{- range list "servicel2statuses" "servicebgpstatuses" "configurationstates" }}
+      - {{ . }}
+      - {{ . }}/status
+      {{- end }}
+    verbs: [get, update, patch]
+{{- include "metallb.bindRoles" (list . $name "speaker") }}
 {{- end }}
