@@ -10,7 +10,7 @@ import { getNestedField } from '../framework/apiserver/nested-field.ts'
 import { buildMetallbObject, buildService } from '../framework/apiserver/object-builders.ts'
 import type { ClusterNode } from '../framework/cluster/cluster-node.ts'
 import { E2E_TIMEOUT_MS, METALLB_NAMESPACE_ARGS, runKubectl } from '../framework/cluster/e2e-fixture.ts'
-import { eventually, SLOW_POLLING } from '../framework/netns/poll.ts'
+import { eventually } from '../framework/netns/poll.ts'
 import {
   applyObjects,
   buildRevertCommand,
@@ -32,9 +32,9 @@ const LOCAL_SERVICE = buildService(
   { selector: { app: 'local' }, ports: [{ port: 80, targetPort: 8080 }], externalTrafficPolicy: 'Local' },
   { annotations: { 'metallb.io/loadBalancerIPs': LOCAL_SERVICE_IP } },
 )
-const POLLING = { ...SLOW_POLLING, timeoutMs: E2E_TIMEOUT_MS }
+const POLLING = { intervalMs: 500, timeoutMs: E2E_TIMEOUT_MS }
 /** For a wait that spans the migration of several nodes. */
-const MIGRATION_POLLING = { ...SLOW_POLLING, timeoutMs: 4 * E2E_TIMEOUT_MS }
+const MIGRATION_POLLING = { ...POLLING, timeoutMs: 4 * E2E_TIMEOUT_MS }
 /** A node that boots with this uptime has no boot delay, which is not what these tests are about. */
 const LONG_UPTIME_SECONDS = 3600
 
@@ -184,12 +184,11 @@ async function powerOff(fixture: MigrationFixture, node: ClusterNode): Promise<r
 
 /** Waits until the controller has taken FRR off `count` nodes, and returns them in that order. */
 async function waitForExclusions(fixture: MigrationFixture, count: number): Promise<readonly string[]> {
-  let excluded: readonly string[] = []
-  await eventually(async () => {
-    excluded = [...parseDaemonSetExcludedNodes(await readDaemonSet(fixture, 'metallb-frr-k8s'))]
+  return await eventually(async () => {
+    const excluded = [...parseDaemonSetExcludedNodes(await readDaemonSet(fixture, 'metallb-frr-k8s'))]
     assert.ok(excluded.length >= count)
+    return excluded
   }, MIGRATION_POLLING)
-  return excluded
 }
 
 async function assertStallIsReported(fixture: MigrationFixture, dead: ClusterNode): Promise<void> {
