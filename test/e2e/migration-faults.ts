@@ -107,6 +107,7 @@ async function revertWithDeadNode(fixture: MigrationFixture): Promise<void> {
   await assertExitStatus(startRevert(fixture, '--skip-node', dead.name), 2)
   const frrPodsAfter = await listFrrPods(fixture, others)
   assert.deepEqual(frrPodsBefore.difference(frrPodsAfter), new Set(), 'FRR must not restart where it has sessions')
+  await assertRoutesFollowPod(fixture, others)
 
   await dead.powerOn({ uptimeSeconds: LONG_UPTIME_SECONDS })
   await assertRevertIsFinished(fixture)
@@ -123,6 +124,11 @@ async function interruptTakeOver(fixture: MigrationFixture): Promise<void> {
 
   await runHelm(fixture, HELM, 'upgrade', 'metallb', CHART)
   await finishTakeOver(fixture)
+
+  // Helm does not track the objects of a failed upgrade, so the tutorial deletes these.
+  const kinds = 'clusterrolebinding,clusterrole,rolebinding,role'
+  await runInNamespace(fixture, 'delete', kinds, 'metallb-take-over', '--ignore-not-found')
+  await assertPermissionsAreRemoved(fixture)
 }
 
 async function takeOverWithDeadNode(fixture: MigrationFixture): Promise<void> {
@@ -139,6 +145,7 @@ async function takeOverWithDeadNode(fixture: MigrationFixture): Promise<void> {
 
   await dead.powerOn({ uptimeSeconds: LONG_UPTIME_SECONDS })
   await finishTakeOver(fixture)
+  await assertPermissionsAreRemoved(fixture)
 }
 
 /** Moves the only Pod of the Local Service to each of the nodes in turn. The routers and a client must follow it. */
@@ -205,11 +212,13 @@ async function assertStallIsReported(fixture: MigrationFixture, dead: ClusterNod
   }
 }
 
-/** Waits for the end of the take-over. The tutorial's last upgrade must then remove MetalLB's permissions. */
+/** Waits for the end of the take-over. Then runs the tutorial's last upgrade. */
 async function finishTakeOver(fixture: MigrationFixture): Promise<void> {
   await runInNamespace(fixture, 'wait', '--for=delete', 'daemonset/metallb-frr-k8s', '--timeout=5m')
   await runHelm(fixture, HELM, 'upgrade', 'metallb', CHART)
+}
 
+async function assertPermissionsAreRemoved(fixture: MigrationFixture): Promise<void> {
   const account = '--as=system:serviceaccount:metallb-system:metallb-speaker'
   assert.doesNotMatch(await runInNamespace(fixture, 'auth', 'can-i', '--list', account), /frrconfigurations/)
 }

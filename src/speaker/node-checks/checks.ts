@@ -308,7 +308,7 @@ function checkBfdSessionsOpen({ bfdSessions }: NodeCheckInput): NodeCheckFailure
   if (!failed) return null
 
   return {
-    message: `The speaker cannot start BFD: ${failed.error}. If another program, such as frr-k8s, has the BFD port, stop it or remove spec.bfdProfile from the BGPPeer.`,
+    message: `The speaker cannot start BFD: ${failed.error}. If another program, such as frr-k8s, has the BFD port, BFD starts when that program has stopped.`,
   }
 }
 

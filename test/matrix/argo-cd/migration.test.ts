@@ -24,6 +24,7 @@ import { E2E_TIMEOUT_MS } from '../../framework/cluster/e2e-fixture.ts'
 import { waitUntil } from '../../framework/netns/poll.ts'
 import { EXAMPLE, startArgoCd, syncWithPruning, waitForSync } from './argo-cd-fixture.ts'
 
+const SPEAKER_ACCOUNT = 'system:serviceaccount:metallb-system:metallb-speaker'
 const VERSION = '0.16.1'
 /** The path of MetalLB's chart, both in the repository and in the reader's directory. */
 const METALLB_CHART = 'metallb/metallb'
@@ -51,6 +52,7 @@ test(`Argo CD migrates from MetalLB ${VERSION} one next hop at a time, keeps the
   await assertTakeOver(context, { fixture, initialState, version: VERSION }, async () => {
     await applyApplication({ helm: { valuesObject: { image: { registry: 'localhost' } } } }, { prune: false })
     await waitForSync(fixture, 'OutOfSync')
+    await shell.runOrFail(`kubectl auth can-i update frrconfigurations.frrk8s.metallb.io -A --as=${SPEAKER_ACCOUNT}`)
     await handOverSessions()
     await syncWithPruning(fixture)
   })

@@ -147,8 +147,8 @@ rules:
 {{- if and .Values.rbac.create (include "metallb.hasOldSpeaker" .) }}
 {{- $name := printf "%s-take-over" (include "metallb.fullname" .) }}
 ---
-# The RBAC permissions that MetalLB's speakers would lose before they are replaced, except those for Secrets. Our speakers
-# have the same account, so the first upgrade that finds none of MetalLB's removes them.
+# The RBAC permissions that MetalLB's speakers would lose before they are replaced, except those for Secrets and for reads
+# that their caches answer. Our speakers have the same account, so the first upgrade that finds none of MetalLB's removes them.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -162,9 +162,6 @@ rules:
   - apiGroups: [""]
     resources: [services, endpoints, nodes, namespaces]
     verbs: [get, list, watch]
-  - apiGroups: [discovery.k8s.io]
-    resources: [endpointslices]
-    verbs: [get]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
@@ -176,9 +173,6 @@ rules:
   - apiGroups: [""]
     resources: [configmaps]
     verbs: [get, list, watch]
-  - apiGroups: [metallb.io]
-    resources: [ipaddresspools, l2advertisements, bgpadvertisements, bgppeers, bfdprofiles, communities]
-    verbs: [get]
   - apiGroups: [metallb.io]
     resources:
       {{- range list "servicel2statuses" "servicebgpstatuses" "configurationstates" }}

@@ -147,7 +147,7 @@ for (const status of ['Unknown', 'False']) {
     putNode('without-speaker', status)
 
     assert.deepEqual([await cluster.run({ isConfirmed: true }), cluster.log, cluster.api.writes], [2, [], []])
-    assert.match(cluster.context.stderr, /^error: node n2 is not Ready; repair or delete it, or add --skip-node n2$/m)
+    assert.match(cluster.context.stderr, /^error: node n2 is not Ready; repair it, or add --skip-node n2$/m)
 
     await cluster.run({ skippedNodes: ['n2'] })
 
