@@ -35,7 +35,7 @@ const LOCAL_SERVICE = buildService(
 const POLLING = { intervalMs: 500, timeoutMs: E2E_TIMEOUT_MS }
 /** For a wait that spans the migration of several nodes. */
 const MIGRATION_POLLING = { ...POLLING, timeoutMs: 4 * E2E_TIMEOUT_MS }
-/** A node that boots with this uptime has no boot delay, which is not what these tests are about. */
+/** A node that boots with this uptime skips the boot delay, which these tests do not cover. */
 const LONG_UPTIME_SECONDS = 3600
 
 type Scenario = Readonly<{
@@ -61,7 +61,7 @@ export const MIGRATION_FAULT_ROWS: readonly MigrationFaultRow[] = SCENARIOS.flat
   }),
 )
 
-/** Runs a row on a cluster that has the release which the row starts with. */
+/** Runs a row. The cluster must already run metallb-ts if `row.startsMigrated` is set, and otherwise MetalLB. */
 export async function assertMigrationSurvives(fixture: MigrationFixture, row: MigrationFaultRow): Promise<void> {
   await applyObjects(fixture, [LOCAL_SERVICE])
   if (row.hasBfd) await turnOnBfd(fixture)
@@ -91,7 +91,7 @@ async function interruptRevert(fixture: MigrationFixture): Promise<void> {
   await assertRevertIsFinished(fixture)
 }
 
-/** The node dies in the middle of a take-over, just when the controller takes FRR off it. */
+/** Reverts a take-over that has stalled, because a node died just when the controller took FRR off it. */
 async function revertWithDeadNode(fixture: MigrationFixture): Promise<void> {
   await runHelm(fixture, HELM, 'upgrade', 'metallb', CHART)
   const [, deadName] = await waitForExclusions(fixture, 2)

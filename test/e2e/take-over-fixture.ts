@@ -45,7 +45,7 @@ const ROOT = join(import.meta.dirname, '../..')
 export const L2_SERVICE_IP = '192.168.1.240'
 export const BGP_SERVICE_IP = '198.51.100.1'
 const ROUTERS = ['192.168.1.1', '192.168.1.2']
-/** The routers offer BFD, which is patient enough for a busy machine. The hold time soon ends a dead node's session. */
+/** BFD's timers are long enough for a busy machine. The hold time is short, so that a dead node's session ends soon. */
 const ROUTER_SESSION = {
   remoteAs: 64_500,
   families: ['ipv4'],
@@ -314,7 +314,7 @@ export function buildRevertCommand(admin: AdminEnvironment, version: string): re
   return command.split(' ').map((arg) => substitutions[arg] ?? arg)
 }
 
-/** Runs that command to its end, and returns its output. */
+/** Runs the command of `buildRevertCommand` to its end, and returns its output. */
 export async function revertToMetallb(admin: AdminEnvironment, helmPath: string, version: string): Promise<string> {
   const args = buildRevertCommand(admin, version)
   if (hasLayer2Status(version)) return await runAsAdmin(admin, helmPath, args)

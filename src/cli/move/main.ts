@@ -180,9 +180,9 @@ async function approveTarget(
   for (const problem of problems) io.warn(`${options.force ? 'Warning' : 'error'}: ${problem}`)
   if (problems.length === 0 || options.force) return true
 
-  // Even with --force, the controller takes no address from the source that the target cannot have.
-  const missing = listMissingFamilies(input).join(' and ')
-  const advice = missing === '' ? 'To move anyway, add --force.' : `Give ${state.to} ${missing} first.`
+  // --force does not help if the target lacks an IP family, because the controller would reject the move.
+  const missingFamilies = listMissingFamilies(input).join(' and ')
+  const advice = missingFamilies === '' ? 'To move anyway, add --force.' : `Give ${state.to} ${missingFamilies} first.`
   io.warn(`Nothing was changed, because clients of ${addresses.join(' and ')} would fail. ${advice}`)
   return false
 }

@@ -49,7 +49,8 @@ export function planFrrRemovalStep({
   // FRR can leave a node whose speaker has been replaced by one of metallb-ts.
   const candidates = [...running].filter((node) => speakers.get(node)?.isMetallbTs && !excluded.has(node)).toSorted()
 
-  // The routes of these nodes do not follow the Services until FRR leaves, so a stuck node must not hold them up.
+  // A candidate's routes do not follow the Services until FRR leaves it. So if the last excluded node is stuck, a
+  // candidate with a ready speaker goes ahead.
   const readyCandidate = candidates.find((node) => isReady(speakers, node))
   if (readyCandidate !== undefined && sinceLastExclusionMs >= NODE_TIMEOUT_MS) {
     return { type: 'exclude', node: readyCandidate }

@@ -70,7 +70,7 @@ export async function removeLegacyFrr(options: FrrRemovalOptions, signal: AbortS
       const daemonSet = await getObject(api, DAEMON_SETS, { namespace, name, signal })
       if (daemonSet === null) return
 
-      // A rollback has begun. If it is abandoned, the next upgrade restores the annotation.
+      // A rollback removes the annotation. Keep polling, because an upgrade that abandons the rollback restores it.
       if (!daemonSet.metadata?.annotations?.[RETIRED_BY_ANNOTATION]) {
         await sleep(clock, RETRY_DELAY_MS, signal)
         continue

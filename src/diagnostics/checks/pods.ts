@@ -17,7 +17,7 @@ import {
 import { findUnresponsiveSpeakers } from '../speaker-liveness.ts'
 import { type CheckOutcome, type ClusterSnapshot, type DoctorCheck, defineCheck } from './check.ts'
 
-/** Time that a speaker Pod gets for one step of a take-over. It allows for the node's first pull of our image. */
+/** Time that a speaker Pod gets to start or terminate in a take-over. It allows for the first pull of our image. */
 const TAKE_OVER_GRACE_MS = 120_000
 
 export const CONTROLLER_PODS_CHECK = defineCheck({
@@ -102,12 +102,12 @@ function checkTakeOver(
   { takeOverNodes, overview, nowMs }: ClusterSnapshot,
   speakers: readonly ComponentPod[],
 ): readonly Finding[] {
-  const stuck = speakers.filter(
+  const stuckSpeakers = speakers.filter(
     (pod) => (!pod.isReady || pod.isTerminating) && nowMs - pod.changedMs > TAKE_OVER_GRACE_MS,
   )
 
   return overview.nodes.flatMap(({ name, ready }) => {
-    const isBlocked = !ready || stuck.some(({ node }) => node === name)
+    const isBlocked = !ready || stuckSpeakers.some(({ node }) => node === name)
     if (!isBlocked || !takeOverNodes?.includes(name)) return []
 
     const message = `The take-over from MetalLB has stalled on ${name}. Repair the node or its speaker Pod, or delete the Node. To roll back instead, use "kubectl metallb revert-to-metallb".`

@@ -31,8 +31,8 @@ is therefore rendered here as it is in the cluster. Without a cluster, as in `he
 {{- end }}
 
 {{/*
-That name, if the controllers should remove the DaemonSet. They do not if users have their own FRRConfigurations. MetalLB
-names each of its objects after the node that it selects.
+The name from "metallb.oldFrr", if the controllers should remove that DaemonSet. They must not if users have their own
+FRRConfigurations. An FRRConfiguration counts as MetalLB's only if it is named `metallb-NODE` and selects that node.
 */}}
 {{- define "metallb.retiredFrr" -}}
 {{- with include "metallb.oldFrr" . }}
@@ -45,7 +45,10 @@ names each of its objects after the node that it selects.
 {{- end }}
 {{- end }}
 
-{{/* Not empty if the speakers' DaemonSet, or a Pod with their account, is still MetalLB's. Only ours have both labels. */}}
+{{/*
+Not empty if the speakers' DaemonSet, or a Pod with their account, is still MetalLB's. The speakers of both charts have
+the label `app.kubernetes.io/component`, but only ours also have `component`.
+*/}}
 {{- define "metallb.hasOldSpeaker" -}}
 {{- if .Release.IsUpgrade }}
 {{- $account := include "metallb.serviceAccount" (list . "speaker") }}
@@ -147,15 +150,16 @@ rules:
 {{- if and .Values.rbac.create (include "metallb.hasOldSpeaker" .) }}
 {{- $name := printf "%s-take-over" (include "metallb.fullname" .) }}
 ---
-# The RBAC permissions that MetalLB's speakers would lose before they are replaced, except those for Secrets and for reads
-# that their caches answer. Our speakers have the same account, so the first upgrade that finds none of MetalLB's removes them.
+# The permissions that MetalLB's speakers would otherwise lose before they are replaced. Those for Secrets, and for
+# reads that their caches answer, are left out. Our speakers share the account, so the first upgrade that finds no
+# speaker of MetalLB removes these roles.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
   name: {{ $name }}
   labels: {{ include "metallb.labels" . | nindent 4 }}
 rules:
-  # The routes of a node. An external frr-k8s has them in another namespace.
+  # These hold the nodes' routes. The rule is cluster-wide, because an external frr-k8s has them in another namespace.
   - apiGroups: [frrk8s.metallb.io]
     resources: [frrconfigurations]
     verbs: [get, list, watch, create, update, delete]

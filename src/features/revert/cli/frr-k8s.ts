@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Brings frr-k8s back. Every function throws KubeError. */
+/** Restores frr-k8s in a revert, and finds out what downtime it causes with BFD. Every function throws KubeError. */
 import { ignoreNotFound } from '../../../kube/api.ts'
 import { BGP_PEERS, DAEMON_SETS, SERVICE_BGP_STATUSES } from '../../../kube/api-resources.ts'
 import { FRR_CONFIGURATIONS, parseDaemonSetExcludedNodes, RETIRED_BY_ANNOTATION } from '../../../kube/frr-k8s.ts'
@@ -9,8 +9,8 @@ import type { RevertTarget } from './target.ts'
 import { getServiceKey } from './verification.ts'
 
 /**
- * Undoes an unfinished removal of frr-k8s, and gives its Pods the user's own `affinity` again. Helm would keep the
- * controller's exclusions of nodes, and would then restart all FRR Pods because their template differs.
+ * Undoes an unfinished removal of frr-k8s, and gives its Pods the user's own `affinity` again. Helm alone would keep
+ * the controller's exclusions of nodes, and would then restart all FRR Pods because their template differs.
  */
 export async function cancelFrrRemoval(
   installation: Installation,
@@ -27,12 +27,13 @@ export async function cancelFrrRemoval(
   const object = { metadata: { ...metadata, annotations }, spec: { ...spec, template } }
   await updateObject(api, DAEMON_SETS, { namespace, name: metadata?.name ?? '', object })
 
+  // FRR returns to these nodes, and must not connect to the routers while our speakers have the sessions.
   for (const node of parseDaemonSetExcludedNodes(daemonSet)) {
     await ignoreNotFound(deleteObject(api, FRR_CONFIGURATIONS, { namespace, name: `metallb-${node}` }))
   }
 }
 
-/** Returns whether our speakers have the BFD port, without which frr-k8s cannot become ready. */
+/** Returns whether the target uses frr-k8s, and that cannot become ready because our speakers have the BFD port. */
 export async function isFrrBlockedByBfd({ api, namespace }: Installation, target: RevertTarget): Promise<boolean> {
   const peers = await listIfServed(api, BGP_PEERS, namespace)
   return target.bgpMode === 'frr-k8s' && peers.some(({ spec }) => spec?.bfdProfile)

@@ -138,7 +138,7 @@ export class HelmRelease {
 
   /**
    * Looks up an existing release. Throws if an operation on it is pending, as after Helm was killed, or if its last
-   * upgrade has failed. `isResumed` means that such an upgrade was part of this revert.
+   * upgrade has failed. With `isResumed`, a failed upgrade is accepted, because it was part of this revert.
    */
   static async open(
     runHelm: HelmRunner,
@@ -160,7 +160,8 @@ export class HelmRelease {
       )
     }
 
-    // Helm removes only what its last successful revision has, which is still MetalLB's after a take-over has timed out.
+    // Helm removes only the objects of its last successful revision. After a take-over has timed out, that revision is
+    // still MetalLB's, so our objects would stay.
     if (status === 'failed' && !isResumed) {
       throw new OperationalError(
         { code: 'helmFailed' },

@@ -50,7 +50,7 @@ const WAIT_CASES: readonly Readonly<{ name: string; states: PodState[]; hasBfd: 
   { name: 'does not run, with BFD', states: ['pending', 'unready'], hasBfd: true, reason: /it has not started on n1/ },
 ]
 for (const { name, states, hasBfd, reason } of WAIT_CASES) {
-  test(`runRevert deletes no speaker, and advises no skipping, while frr-k8s ${name}`, async () => {
+  test(`runRevert deletes no speaker, and does not advise --skip-node, while frr-k8s ${name}`, async () => {
     const cluster = createCluster(states, { hasBfd })
 
     assert.equal(await cluster.run({ isConfirmed: true }), 2)
@@ -85,7 +85,7 @@ test('runRevert with BFD restarts the frr-k8s of each node once, after our speak
   assert.deepEqual(listDeletions(cluster), ['old-n1', 'frr-n1', 'old-n2', 'frr-n2'])
 })
 
-/** Lets n2 announce the Service of n1 too. Only n2 announces its own. */
+/** Lets both nodes announce web-n1, so that web-n2 is the only Service with a single node. */
 function shareFirstService({ api }: FakeRevertCluster): void {
   const status = { node: 'n2', serviceNamespace: 'default', serviceName: 'web-n1' }
   api.put(SERVICE_BGP_STATUSES, { metadata: { namespace, name: 'shared' }, status })

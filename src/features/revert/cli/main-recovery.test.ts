@@ -121,7 +121,7 @@ for (const releaseStatus of ['pending-upgrade', 'pending-rollback']) {
   })
 }
 
-test('runRevert changes nothing while the last Helm upgrade is a failed one, such as a take-over that timed out', async () => {
+test('runRevert changes nothing if the last Helm upgrade has failed, as in a take-over that timed out', async () => {
   const cluster = new FakeRevertCluster({ releaseStatus: 'failed' })
 
   assert.deepEqual([await cluster.run(), cluster.log, cluster.api.writes], [2, [], []])

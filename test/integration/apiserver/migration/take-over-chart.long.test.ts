@@ -77,7 +77,7 @@ test("the chart lets MetalLB's speakers keep their permissions, except those for
   assert.deepEqual(listGranted([...METALLB_PERMISSIONS, 'get secrets', 'list secrets']), METALLB_PERMISSIONS)
 })
 
-test("a further upgrade keeps these permissions while one of MetalLB's speakers is left", async () => {
+test("a further upgrade keeps MetalLB's permissions while one of its speakers is left", async () => {
   const metadata = { name: 'old', namespace: NAMESPACE, labels: { 'app.kubernetes.io/component': 'speaker' } }
   const spec = { serviceAccountName: 'metallb-speaker', containers: [{ name: 'speaker', image: 'none' }] }
   await server.client.create({ apiVersion: 'v1', kind: 'Pod', metadata, spec })
@@ -87,7 +87,7 @@ test("a further upgrade keeps these permissions while one of MetalLB's speakers 
   assert.deepEqual(listGranted(METALLB_PERMISSIONS), METALLB_PERMISSIONS)
 })
 
-test('an upgrade removes these permissions once all speakers are ours, even if frr-k8s stays', () => {
+test("an upgrade removes MetalLB's permissions once all speakers are ours, even if frr-k8s stays", () => {
   kubectl('label pod old component=speaker')
 
   helm('upgrade', 'metallb', CHART_DIRECTORY)
