@@ -114,7 +114,14 @@ async function revertWithDeadNode(fixture: MigrationFixture): Promise<void> {
 }
 
 async function interruptTakeOver(fixture: MigrationFixture): Promise<void> {
-  const upgrade = startAsAdmin(fixture, HELM, ['helm', ...METALLB_NAMESPACE_ARGS, 'upgrade', 'metallb', CHART, '--wait'])
+  const upgrade = startAsAdmin(fixture, HELM, [
+    'helm',
+    ...METALLB_NAMESPACE_ARGS,
+    'upgrade',
+    'metallb',
+    CHART,
+    '--wait',
+  ])
   await waitForExclusions(fixture, 1)
   interrupt(upgrade)
   await assertExitStatus(upgrade, 1)
@@ -179,7 +186,10 @@ async function assertBfdSessions(fixture: MigrationFixture, { hasBfd }: Migratio
 
   const query = ['get', 'bgpsessionstates.metallb.io', '-o', 'jsonpath={.items[*].status.bfdStatus}']
   const expected = Array.from({ length: fixture.nodes.length * fixture.routers.length }, () => 'Up')
-  await eventually(async () => assert.deepEqual((await runInNamespace(fixture, ...query)).split(' '), expected), POLLING)
+  await eventually(
+    async () => assert.deepEqual((await runInNamespace(fixture, ...query)).split(' '), expected),
+    POLLING,
+  )
 }
 
 /** Turns a node off, waits until Kubernetes has noticed, and returns the other nodes. */

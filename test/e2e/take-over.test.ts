@@ -3,7 +3,7 @@
 import '../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
 import { afterEach, before, test } from 'node:test'
-import { assertMigrationSurvives, FRR_K8S_VERSION as VERSION, MIGRATION_FAULT_ROWS } from './migration-faults.ts'
+import { assertMigrationSurvives, MIGRATION_FAULT_ROWS, FRR_K8S_VERSION as VERSION } from './migration-faults.ts'
 import { createMigrationFixture, type MigrationFixture } from './take-over-fixture.ts'
 import { assertTakeOver, installMetallb, type PreservedState, printDebugInfo } from './take-over-steps.ts'
 

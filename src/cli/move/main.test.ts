@@ -141,7 +141,8 @@ const ERROR_CASES: readonly Readonly<{
       fixture.putService('new', [OTHER], { ipFamilies: ['IPv4'] })
     },
     status: 1,
-    stderr: /^error: default\/new lacks IPv6 .*\nNothing was changed.* would fail\. Give default\/new IPv6 first\.\n$/,
+    stderr:
+      /^error: default\/new lacks IPv6 .*\nNothing was changed.* would fail\. First add IPv6 to spec\.ipFamilies of default\/new\.\n$/,
   },
   {
     name: 'the target has no ready endpoint, even in a dry run',

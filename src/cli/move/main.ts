@@ -182,7 +182,10 @@ async function approveTarget(
 
   // --force does not help if the target lacks an IP family, because the controller would reject the move.
   const missingFamilies = listMissingFamilies(input).join(' and ')
-  const advice = missingFamilies === '' ? 'To move anyway, add --force.' : `Give ${state.to} ${missingFamilies} first.`
+  const advice =
+    missingFamilies === ''
+      ? 'To move anyway, add --force.'
+      : `First add ${missingFamilies} to spec.ipFamilies of ${state.to}.`
   io.warn(`Nothing was changed, because clients of ${addresses.join(' and ')} would fail. ${advice}`)
   return false
 }

@@ -420,7 +420,9 @@ const CASES: readonly Readonly<{
     name: `BFD that stays down on node-2 while ${node} reports ${code}`,
     arrange(fixture: Fixture) {
       fixture.putSession({ bfdStatus: 'down' }, 15)
-      fixture.report(node, { conditions: [{ type: `metallb.io/${code}`, status: 'True', message: 'A port is taken.' }] })
+      fixture.report(node, {
+        conditions: [{ type: `metallb.io/${code}`, status: 'True', message: 'A port is taken.' }],
+      })
     },
     expected,
   })),

@@ -68,7 +68,11 @@ function defineRevertCommand(): DocumentedCommand {
     .option('--check-manifests <file>', "only check the cluster against MetalLB's manifests in this file")
     .option('--metallb-version <version>', "MetalLB's version (default: from the image tag or the chart)")
     .addOption(createDurationOption('--timeout <duration>', 'how long to wait for each node', '5m'))
-    .option('--skip-node <node>', 'replace the speaker of this node, which is down, without verifying it; may be repeated', collect)
+    .option(
+      '--skip-node <node>',
+      'replace the speaker of this node, which is down, without verifying it; may be repeated',
+      collect,
+    )
     .addOption(createDryRunOption('only print the checks and the plan'))
     .option('-y, --yes', 'start without confirmation; does not continue past a node that cannot be verified')
     .action(() => runRevertCommand(command))

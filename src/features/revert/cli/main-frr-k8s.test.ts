@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { FakeRevertCluster, SPEAKERS } from '../../../../test/framework/fake/revert-cluster.ts'
-import { BGP_PEERS, BFD_PROFILES, DAEMON_SETS, PODS, SERVICE_BGP_STATUSES } from '../../../kube/api-resources.ts'
+import { BFD_PROFILES, BGP_PEERS, DAEMON_SETS, PODS, SERVICE_BGP_STATUSES } from '../../../kube/api-resources.ts'
 import { buildNodeExclusionPatch, FRR_CONFIGURATIONS, RETIRED_BY_ANNOTATION } from '../../../kube/frr-k8s.ts'
 import { getNestedField } from '../../../lib/unstructured.ts'
 
