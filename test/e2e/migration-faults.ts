@@ -185,7 +185,7 @@ async function assertBfdSessions(fixture: MigrationFixture, { hasBfd }: Migratio
   if (!hasBfd || ourSpeakers === '') return
 
   const query = ['get', 'bgpsessionstates.metallb.io', '-o', 'jsonpath={.items[*].status.bfdStatus}']
-  const expected = Array.from({ length: fixture.nodes.length * fixture.routers.length }, () => 'Up')
+  const expected = Array.from({ length: fixture.nodes.length * fixture.routers.length }, () => 'up')
   await eventually(
     async () => assert.deepEqual((await runInNamespace(fixture, ...query)).split(' '), expected),
     POLLING,
