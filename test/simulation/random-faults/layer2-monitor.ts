@@ -76,8 +76,9 @@ function listPendingFailovers(cluster: Layer2Cluster): Failover<Host>[] {
 
     // If the entry was wrong before the failure, the winner has the address already, and announces nothing.
     const mayHaveBeenWrong = haveRecoveredTogether(cluster, { ip, responders: [winner], cached: from.name })
+    const staleEntryException = mayHaveBeenWrong ? 'simultaneous recovery' : undefined
 
-    return mayHaveBeenWrong ? [] : { ip, from, limitMs: getFailoverLimitMs(from) }
+    return { ip, from, limitMs: getFailoverLimitMs(from), staleEntryException }
   })
 }
 

@@ -14,7 +14,13 @@ import type { HistoryContext } from './history.ts'
 export type Move<Node> = Readonly<{ ip: string; from: Node; to: Node }>
 
 /** An address whose entry names a failed node, although another node could serve it. */
-export type Failover<Node> = Readonly<{ ip: string; from: Node; limitMs: number }>
+export type Failover<Node> = Readonly<{
+  ip: string
+  from: Node
+  limitMs: number
+  /** The exception by which the entry may have been wrong before the failure, if there is one. */
+  staleEntryException?: string | undefined
+}>
 
 /** What the invariants mean for one kind of cluster. */
 export type MonitorRules<Node extends Machine> = Readonly<{
@@ -94,11 +100,16 @@ export class RouterMonitor<Node extends Machine> {
   }
 
   /** Failover on time. */
-  #startDeadline({ ip, from, limitMs }: Failover<Node>): Timer {
+  #startDeadline({ ip, from, limitMs, staleEntryException }: Failover<Node>): Timer {
     const { clock, recordException } = this.#context
     const failedMs = clock.monotonicMs()
 
     const checkDeadline = (): void => {
+      if (staleEntryException) {
+        recordException(staleEntryException)
+        return
+      }
+
       const nowMs = clock.monotonicMs()
       const message = `the router still sends ${ip} to ${from.name}, which failed ${Math.round(nowMs - failedMs)} ms ago`
       const otherFaults = this.#listOtherFaults(from, failedMs)
