@@ -525,7 +525,7 @@ for (const { name, arrange, expected, message } of CASES) {
 const OUR_LABELS = { component: 'speaker', 'app.kubernetes.io/component': 'speaker' }
 const METALLB_LABELS = { 'app.kubernetes.io/component': 'speaker' }
 const ON_DELETE = { updateStrategy: { type: 'OnDelete' } }
-const ownerReferences = [{ kind: 'DaemonSet' }]
+const buildOwnerReferences = (name: string) => [{ kind: 'DaemonSet', name }]
 
 /** A speaker Pod of a take-over. `terminatingFor` and `age` are in seconds. */
 type TakeOverPod = PodOptions & Readonly<{ isMetallb?: boolean; terminatingFor?: number }>
@@ -540,6 +540,8 @@ const TAKE_OVER_CASES: readonly Readonly<{
   isNode2Down?: true
   /** The state of frr-k8s, which has a Pod on node-2. It is kept if the user's own FRRConfigurations need it. */
   frr?: 'kept' | 'leaving'
+  /** An unrelated DaemonSet in the same namespace, which has a Pod on node-2. */
+  unrelated?: string
   /** A patch of the speaker DaemonSet. */
   daemonSet?: object
   isStalled: boolean
@@ -582,6 +584,13 @@ const TAKE_OVER_CASES: readonly Readonly<{
   { name: 'an old speaker is terminating', speakers: [OLD, { ...OLD, terminatingFor: 5 }], isStalled: false },
   { name: 'frr-k8s leaves healthy nodes', speakers: [NEW, NEW], frr: 'leaving', isStalled: false },
   { name: 'a dead node has no Pod', speakers: [OLD], isNode2Down: true, isStalled: false },
+  {
+    name: 'a dead node has only the Pod of an unrelated DaemonSet',
+    speakers: [OLD],
+    isNode2Down: true,
+    unrelated: 'kube-proxy',
+    isStalled: false,
+  },
   { name: 'a node dies in an ordinary cluster', speakers: [NEW, NEW], isNode2Down: true, isStalled: false },
   { name: 'a node dies where frr-k8s stays', speakers: [NEW, NEW], isNode2Down: true, frr: 'kept', isStalled: false },
   {
@@ -604,6 +613,7 @@ const TAKE_OVER_CASES: readonly Readonly<{
 function putTakeOverSpeaker(fixture: Fixture, name: string, pod: TakeOverPod): void {
   const labels = pod.isMetallb ? METALLB_LABELS : OUR_LABELS
   const deletion = pod.terminatingFor === undefined ? {} : { deletionTimestamp: fixture.ago(pod.terminatingFor) }
+  const ownerReferences = buildOwnerReferences('speaker')
   fixture.putPod(name, { ...pod, metadata: { labels, ownerReferences, ...deletion } })
 }
 
@@ -611,15 +621,22 @@ function putFrr({ api }: Fixture, isLeaving: boolean): void {
   const metadata = { namespace: NAMESPACE, name: 'metallb-frr-k8s' }
   const annotations = { 'metallb.io/retired-by': 'metallb' }
   api.put(DAEMON_SETS, { metadata: { ...metadata, annotations }, spec: isLeaving ? ON_DELETE : {} })
-  api.put(PODS, { metadata: { ...metadata, ownerReferences }, spec: { nodeName: 'node-2' } })
+  putDaemonPod(api, metadata.name)
 }
 
-for (const { name, speakers, isNode2Down, frr, daemonSet, isStalled } of TAKE_OVER_CASES) {
+/** Puts the Pod of this DaemonSet on node-2. */
+function putDaemonPod(api: Fixture['api'], name: string): void {
+  const metadata = { namespace: NAMESPACE, name, ownerReferences: buildOwnerReferences(name) }
+  api.put(PODS, { metadata, spec: { nodeName: 'node-2' } })
+}
+
+for (const { name, speakers, isNode2Down, frr, unrelated, daemonSet, isStalled } of TAKE_OVER_CASES) {
   test(`status and doctor report ${isStalled ? 'a' : 'no'} stalled take-over if ${name}`, async () => {
     const fixture = new Fixture()
     const { api, context } = fixture
     if (isNode2Down) fixture.loseNode()
     if (frr) putFrr(fixture, frr === 'leaving')
+    if (unrelated) putDaemonPod(api, unrelated)
 
     fixture.deletePod('speaker-2')
     for (const [index, pod] of speakers.entries()) putTakeOverSpeaker(fixture, `speaker-${index + 1}`, pod)

@@ -139,3 +139,19 @@ for (const { name, affinity } of AFFINITY_CASES) {
     assert.ok(api.get(FRR_CONFIGURATIONS, { namespace, name: 'metallb-n2' }))
   })
 }
+
+test('runRevert deletes the FRRConfiguration of an excluded node in its second run, if the first has failed to', async () => {
+  const cluster = createCluster([])
+  const { api } = cluster
+  const original = buildDaemonSet()
+  Object.assign(cluster.behavior, { otherManifests: [original] })
+  api.put(DAEMON_SETS, { ...original, metadata: { ...FRR, annotations: { [RETIRED_BY_ANNOTATION]: 'metallb' } } })
+  api.patch(DAEMON_SETS, FRR, buildNodeExclusionPatch(original, 'n1'))
+  api.put(FRR_CONFIGURATIONS, { metadata: { namespace, name: 'metallb-n1' } })
+  api.fail({ verb: 'delete', resource: FRR_CONFIGURATIONS.plural }, 'unavailable', { times: 1 })
+
+  await cluster.run()
+  await cluster.run()
+
+  assert.equal(api.get(FRR_CONFIGURATIONS, { namespace, name: 'metallb-n1' }), undefined)
+})
