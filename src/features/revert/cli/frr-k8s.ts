@@ -22,15 +22,16 @@ export async function cancelFrrRemoval(
   const { [RETIRED_BY_ANNOTATION]: retiredBy, ...annotations } = daemonSet?.metadata?.annotations ?? {}
   if (!daemonSet || !retiredBy) return
 
-  const { metadata, spec } = daemonSet
-  const template = { ...spec?.template, spec: { ...spec?.template.spec, affinity } }
-  const object = { metadata: { ...metadata, annotations }, spec: { ...spec, template } }
-  await updateObject(api, DAEMON_SETS, { namespace, name: metadata?.name ?? '', object })
-
   // FRR returns to these nodes, and must not connect to the routers while our speakers have the sessions.
   for (const node of parseDaemonSetExcludedNodes(daemonSet)) {
     await ignoreNotFound(deleteObject(api, FRR_CONFIGURATIONS, { namespace, name: `metallb-${node}` }))
   }
+
+  // This comes last, because it erases the exclusions, which a second run would need.
+  const { metadata, spec } = daemonSet
+  const template = { ...spec?.template, spec: { ...spec?.template.spec, affinity } }
+  const object = { metadata: { ...metadata, annotations }, spec: { ...spec, template } }
+  await updateObject(api, DAEMON_SETS, { namespace, name: metadata?.name ?? '', object })
 }
 
 /** Returns whether the target uses frr-k8s, and that cannot become ready because our speakers have the BFD port. */
