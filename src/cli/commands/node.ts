@@ -17,6 +17,8 @@ function defineDrainCommand(): DocumentedCommand {
       'of each Service. A Service that no other node can announce stays on the node.\n\n' +
       'First, probe through the nodes that would take over its Layer 2 addresses. If a Service fails there but works ' +
       'now, change nothing. If it cannot probe, for example without a controller, print a warning and continue.\n\n' +
+      'If another node is in its boot delay, wait up to 45 s for it before anything else. --timeout does not cover ' +
+      'that time.\n\n' +
       'With connection forwarding, also print how many open connections still pass through the node.\n\n' +
       'The node stays drained until you run undrain, even if this command is interrupted or times out.',
     exitStatus:
