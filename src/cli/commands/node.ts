@@ -15,10 +15,11 @@ function defineDrainCommand(): DocumentedCommand {
     description:
       'Set the annotation metallb.io/drain on a node, wait until its speaker has handed over, and print what became ' +
       'of each Service. A Service that no other node can announce stays on the node.\n\n' +
-      'First, probe through the nodes that would take over its Layer 2 addresses. If a Service fails there but works ' +
-      'now, change nothing. If it cannot probe, for example without a controller, print a warning and continue.\n\n' +
-      'If another node is in its boot delay, wait up to 45 s for it before anything else. --timeout does not cover ' +
-      'that time.\n\n' +
+      'If another node is in its boot delay, first wait up to 45 s for that delay to end. --timeout does not cover ' +
+      'this wait.\n\n' +
+      'Before the drain, probe through the nodes that would take over the Layer 2 addresses. If a Service fails there ' +
+      'but works now, change nothing. If it cannot probe, for example without a controller, print a warning and ' +
+      'continue.\n\n' +
       'With connection forwarding, also print how many open connections still pass through the node.\n\n' +
       'The node stays drained until you run undrain, even if this command is interrupted or times out.',
     exitStatus:

@@ -27,14 +27,14 @@ export async function cancelFrrRemoval(
     await ignoreNotFound(deleteObject(api, FRR_CONFIGURATIONS, { namespace, name: `metallb-${node}` }))
   }
 
-  // This comes last, because it erases the exclusions, which a second run would need.
+  // The update comes last, because it erases the list of excluded nodes. A resumed revert needs that list.
   const { metadata, spec } = daemonSet
   const template = { ...spec?.template, spec: { ...spec?.template.spec, affinity } }
   const object = { metadata: { ...metadata, annotations }, spec: { ...spec, template } }
   await updateObject(api, DAEMON_SETS, { namespace, name: metadata?.name ?? '', object })
 }
 
-/** Returns whether the target uses frr-k8s, and that cannot become ready because our speakers have the BFD port. */
+/** Returns whether our speakers have the BFD port, without which the target's frr-k8s cannot become ready. */
 export async function isFrrBlockedByBfd({ api, namespace }: Installation, target: RevertTarget): Promise<boolean> {
   const peers = await listIfServed(api, BGP_PEERS, namespace)
   return target.bgpMode === 'frr-k8s' && peers.some(({ spec }) => spec?.bfdProfile)
