@@ -49,8 +49,8 @@ const WORKER_ADDRESS = '192.168.1.1'
 const SECRET = 'the secret of the bench'
 /** Events are spaced out so that each one has to wake the process. */
 const EVENT_INTERVAL_MS = 20
-/** Startup work is considered finished when a speaker uses less CPU time than this in two seconds. */
-const MAX_IDLE_CPU_MS = 100
+/** Startup work goes on after a speaker is ready. It comes in bursts, so a quiet second does not show its end. */
+const WARM_UP_MS = 30_000
 /**
  * Each round takes four seconds. The median is used, because a push/pull of all members occasionally falls into a
  * round.
@@ -166,19 +166,8 @@ async function measureCpuDuring(programs: readonly LoggedProcess[], work: () => 
 }
 
 /**
- * Waits up to 30 s for the speaker's startup work to finish. A speaker that never becomes idle shows up in the
- * measurements.
- */
-async function waitForIdle(speaker: LoggedProcess): Promise<void> {
-  for (let attempts = 0; attempts < 15; attempts++) {
-    const { usedMs } = await measureCpuDuring([speaker], () => sleep(2000))
-    if (usedMs.every((ms) => ms < MAX_IDLE_CPU_MS)) return
-  }
-}
-
-/**
- * Returns idle CPU milliseconds per second. It uses the median of several seconds, because some still include garbage
- * collection from startup.
+ * Returns idle CPU milliseconds per second. It uses the median of several seconds, because some include a garbage
+ * collection.
  */
 async function measureIdle(large: LoggedProcess, small: LoggedProcess): Promise<CpuComparison> {
   const seconds = []
@@ -233,7 +222,7 @@ async function measure(
   const command = [process.execPath, join(import.meta.dirname, 'minimal-watch-client.ts'), url]
   const reader = new LoggedProcess({ name: 'reader', command }, DIRECTORY)
   await reader.waitForLog('ready')
-  await waitForIdle(speaker)
+  await sleep(WARM_UP_MS)
   const rest = await measureIdle(speaker, small.speaker)
   /** Returns the CPU time per step, minus the speaker's idle usage. */
   const measurePerStep = async (
