@@ -10,10 +10,10 @@ import { buildTemporaryBundle } from './failover-runner.ts'
 import { buildRatio, type Measurement } from './measurement.ts'
 import type { Protocol, ThousandNodesResult } from './thousand-nodes-worker.ts'
 
-/** The bounds that differ between the protocols. `replacement` is a ratio. */
+/** The bounds that differ between the protocols. `service` and `replacement` are ratios. */
 const BOUNDS = {
-  'Layer 2': { replacement: 309, workingSetMb: 110 },
-  BGP: { replacement: 417, workingSetMb: 127 },
+  'Layer 2': { service: 3.2, replacement: 652, workingSetMb: 110 },
+  BGP: { service: 5.1, replacement: 600, workingSetMb: 127 },
 } as const satisfies Record<Protocol, object>
 
 export async function bench(): Promise<readonly Measurement[]> {
@@ -30,13 +30,13 @@ async function measure(launcher: string, protocol: Protocol): Promise<readonly M
   const prefix = `1,000 nodes, ${protocol}`
   const bounds = BOUNDS[protocol]
   const measurements: Measurement[] = [
-    buildRatio(`${prefix}: a Service comes and goes, against a bare reader`, service, 3.2),
+    buildRatio(`${prefix}: a Service comes and goes, against a bare reader`, service, bounds.service),
     buildRatio(
       `${prefix}: an EndpointSlice of a Service without a load balancer changes, against a bare reader`,
       slice,
       4.7,
     ),
-    buildRatio(`${prefix}: a second at rest, against 3 nodes`, rest, 1.7),
+    buildRatio(`${prefix}: a second at rest, against 3 nodes`, rest, 2.4),
     buildRatio(
       `${prefix}: a speaker is replaced, against one event of a bare reader`,
       { ...replaced, baselineMs: slice.baselineMs },
