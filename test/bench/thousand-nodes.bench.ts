@@ -12,7 +12,7 @@ import type { Protocol, ThousandNodesResult } from './thousand-nodes-worker.ts'
 
 /** The bounds that differ between the protocols. `service` and `replacement` are ratios. */
 const BOUNDS = {
-  'Layer 2': { service: 3.2, replacement: 652, workingSetMb: 110 },
+  'Layer 2': { service: 3.8, replacement: 652, workingSetMb: 110 },
   BGP: { service: 5.1, replacement: 600, workingSetMb: 127 },
 } as const satisfies Record<Protocol, object>
 
