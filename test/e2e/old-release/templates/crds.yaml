@@ -57,6 +57,16 @@ spec:
         openAPIV3Schema:
           type: object
           x-kubernetes-preserve-unknown-fields: true
+          {{- if eq $.plural "bgpadvertisements" }}
+          # MetalLB has the same defaults as we do, so an object reads the same before and after a revert.
+          properties:
+            spec:
+              type: object
+              x-kubernetes-preserve-unknown-fields: true
+              properties:
+                aggregationLength: {type: integer, default: 32}
+                aggregationLengthV6: {type: integer, default: 128}
+          {{- end }}
           {{- if eq $.plural "configurationstates" }}
           # Our daemons write to this schema during a revert, and server-side apply depends on the list's type.
           properties:
