@@ -163,7 +163,12 @@ test('the plugin reverts to the MetalLB 0.14 chart, which sets a caBundle field 
     () => runHelmForNotes('upgrade', 'metallb', createUpstreamChart(admin, '0.14.9')),
     /conflict with "MetalLB".*caBundle/s,
   )
+
+  // After a failed upgrade, the plugin asks for an upgrade to our chart.
+  await assert.rejects(revertToMetallb(admin, ensureHelmBinary(), '0.14.9'), mention('has failed', 'metallb-ts'))
+  runHelmForNotes('upgrade', 'metallb', CHART_DIRECTORY)
   await revertToMetallb(admin, ensureHelmBinary(), '0.14.9')
+
   const getArgs = ['--namespace', 'metallb-system', 'get']
   assert.equal(kubectl([...getArgs, 'poddisruptionbudgets', '-o', 'name']), '')
   const strategy = kubectl([...getArgs, 'daemonset', 'metallb-speaker', '-o', 'jsonpath={.spec.updateStrategy.type}'])
