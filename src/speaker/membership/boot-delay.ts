@@ -14,7 +14,7 @@ export const BOOT_DELAY_MS = 30_000
 
 export type BootDelayOptions = Readonly<{
   node: string
-  speakerList: Pick<SpeakerList, 'updateMetadata' | 'view'>
+  speakerList: Pick<SpeakerList, 'reannouncer' | 'updateMetadata' | 'view'>
   link: Pick<MemberlistLink, 'state'>
   clock: Clock
   log: Log
@@ -45,7 +45,10 @@ export class BootDelay {
     const { speakerList, clock } = this.#options
 
     this.#endMs = clock.wallMs() + BOOT_DELAY_MS
-    this.#timer = clock.after(BOOT_DELAY_MS, () => this.#end())
+    this.#timer = clock.after(BOOT_DELAY_MS, () => {
+      this.#end()
+      speakerList.reannouncer.request('bootDelayEnded')
+    })
     speakerList.updateMetadata({ bootDelayEndMs: this.#endMs })
   }
 
