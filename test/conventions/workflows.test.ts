@@ -34,6 +34,16 @@ for (const path of PATHS) {
     }
   })
 
+  test(`${path} fetches the history for each job whose tests build the released version`, () => {
+    const upgradeJobs = jobs.filter((job) =>
+      job.steps?.some(({ run = '' }) => /^make test-(?:integration|all)$/.test(run)),
+    )
+    for (const job of upgradeJobs) {
+      const checkout = job.steps?.find(({ uses }) => uses?.startsWith('actions/checkout@'))
+      assert.equal(checkout?.with?.['fetch-depth'], 0)
+    }
+  })
+
   test(`${path} grants write permissions only to jobs that install no npm packages`, () => {
     const writers = jobs.filter(({ permissions = {} }) => Object.values(permissions).includes('write'))
     const commands = writers.flatMap((job) => job.steps ?? []).flatMap(({ run }) => run ?? [])

@@ -48,6 +48,12 @@ const REQUIREMENTS: readonly SandboxRequirement[] = [
     files: '{integration/apiserver/fleet/external-dns.*,matrix/ingress-and-availability-guides.*}',
     prepare: () => build('tools/third-party/build-external-dns'),
   },
+  {
+    files: 'integration/netns/mixed-versions.*',
+    prepare: () => {
+      process.env['METALLB_RELEASED_DIRECTORY'] = build('tools/test/build-released-version')
+    },
+  },
   { files: 'integration/interop/fleet-dns.*', prepare: () => build('tools/third-party/build-coredns') },
   { files: '{e2e,matrix}/*', prepare: () => build('tools/third-party/build-kubernetes node') },
   {

@@ -1,0 +1,192 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Fixture for the test of mixed versions: two clusters on separate switches, which read the same objects and go through
+ * the same events. In the cluster `mixed`, half of the speakers are the released version. In the cluster `reference`
+ * all are, so it shows for which addresses the released version has several announcers by itself.
+ */
+import assert from 'node:assert/strict'
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { BROADCAST_MAC, decodeArpFrame, encodeArpFrame } from '../../../src/l2/arp.ts'
+import { decodeNdpFrame, encodeNdpFrame, getSolicitedNodeGroup } from '../../../src/l2/ndp.ts'
+import { buildNetwork, partitionSwitch } from '../../framework/netns/bridge-network.ts'
+import { FailoverFixture, type SpeakerLaunchOptions } from '../../framework/netns/failover-fixture.ts'
+import { applyManifestFile } from '../../framework/netns/manifest-directory.ts'
+import type { HostConfig } from '../../framework/netns/netns-host.ts'
+import { EthernetTap, sleep } from '../../framework/netns/network-namespace.ts'
+import { getSandboxDirectory } from '../../framework/netns/sandbox.ts'
+import { getReleasedPath } from '../../framework/released-version.ts'
+import { HEALTH_CHECK_PORTS, NODES, PROBED_ADDRESSES, renderNodes, renderServices } from './mixed-versions-manifests.ts'
+
+export const CLUSTERS = ['mixed', 'reference'] as const
+export type ClusterName = (typeof CLUSTERS)[number]
+
+/** The names of the nodes that have answered for each address. */
+export type Announcers = ReadonlyMap<string, ReadonlySet<string>>
+
+/** `isUpgraded` starts the current version in the mixed cluster, also on a node that ran the released one. */
+type StartOptions = Pick<SpeakerLaunchOptions, 'flags' | 'wrapperCommand'> & Readonly<{ isUpgraded?: boolean }>
+
+const HEALTH_RESPONDER = join(import.meta.dirname, 'health-responder.ts')
+const CLIENT = { name: 'client', ipv4: '192.168.1.2', ipv6: '2001:db8:1::2' }
+const HOSTS = [CLIENT, ...NODES]
+const REPLY_WAIT_MS = 400
+
+export class MixedVersionsFixture {
+  readonly #fixture: FailoverFixture
+  readonly #staging: string
+  readonly #taps: Readonly<Record<ClusterName, EthernetTap>>
+  readonly #running = new Set<string>()
+
+  /** Use `build` to create an instance. */
+  constructor(fixture: FailoverFixture, staging: string) {
+    this.#fixture = fixture
+    this.#staging = staging
+    this.#taps = { mixed: openClientTap('mixed'), reference: openClientTap('reference') }
+  }
+
+  /** Creates the networks, the objects and the servers of the health checks, without starting any speaker. */
+  static async build(): Promise<MixedVersionsFixture> {
+    const directory = getSandboxDirectory()
+    assert(directory, 'this file must run in a sandbox')
+
+    const staging = mkdtempSync(join(directory, 'objects-'))
+    writeFileSync(join(staging, 'nodes.json'), renderNodes({}))
+    writeFileSync(join(staging, 'services.json'), renderServices())
+
+    const hosts = await buildNetwork(CLUSTERS.flatMap(listHostConfigs))
+    await partitionSwitch(HOSTS.map(({ name }) => formatHostName('reference', name)))
+    const fixture = new FailoverFixture({ directory, example: staging }, hosts)
+
+    const preparations = CLUSTERS.flatMap((cluster) => NODES.map((node) => prepareNode(fixture, cluster, node)))
+    await Promise.all(preparations)
+
+    return new MixedVersionsFixture(fixture, staging)
+  }
+
+  /** Replaces the annotations of all Nodes. */
+  annotateNodes(annotations: Parameters<typeof renderNodes>[0]): void {
+    const file = join(this.#staging, 'nodes.json')
+    writeFileSync(file, renderNodes(annotations))
+    applyManifestFile(file, this.#fixture.manifests)
+  }
+
+  /** Gives these nodes new speakers in both clusters, as new Pods would, and waits until they are ready. */
+  async replaceSpeakers(names: readonly string[], options: StartOptions = {}): Promise<void> {
+    const { isUpgraded = false, ...launchOptions } = options
+    const nodes = NODES.filter(({ name }) => names.includes(name))
+    const speakers = CLUSTERS.flatMap((cluster) =>
+      nodes.map(({ name, version }) => ({
+        nodeName: name,
+        host: formatHostName(cluster, name),
+        isCurrent: cluster === 'mixed' && (isUpgraded || version === 'current'),
+      })),
+    )
+
+    await Promise.all(speakers.map(({ host }) => this.#stopSpeaker(host)))
+
+    const starts = speakers.map(async ({ nodeName, host, isCurrent }) => {
+      const released = isCurrent ? {} : { launcher: [getReleasedPath('dist/metallb')] }
+      this.#running.add(host)
+      await this.#fixture.start(host, { ...launchOptions, ...released, nodeName })
+    })
+    await Promise.all(starts)
+  }
+
+  /** Sends one ARP request or neighbor solicitation for each address from a cluster's client, and collects the replies. */
+  async findAnnouncers(cluster: ClusterName): Promise<Announcers> {
+    const tap = this.#taps[cluster]
+    const getMac = (name: string) => this.#fixture.getMac(formatHostName(cluster, name))
+    const clientMac = getMac(CLIENT.name)
+
+    await tap.ready
+    tap.drainFrames()
+    for (const { ip } of PROBED_ADDRESSES) tap.send(encodeRequest(ip, clientMac))
+    await sleep(REPLY_WAIT_MS)
+
+    const announcers = new Map(PROBED_ADDRESSES.map(({ ip }) => [ip, new Set<string>()]))
+    for (const frame of tap.drainFrames()) {
+      const reply = decodeReply(frame)
+      if (reply?.destination !== clientMac) continue
+
+      const node = NODES.find(({ name }) => getMac(name) === reply.source)
+      announcers.get(reply.ip)?.add(node?.name ?? reply.source)
+    }
+
+    return announcers
+  }
+
+  async #stopSpeaker(host: string): Promise<void> {
+    if (!this.#running.delete(host)) return
+
+    const speaker = this.#fixture.speaker(host)
+    assert(!speaker.hasExited, speaker.describe())
+    speaker.signal('SIGTERM')
+    await speaker.waitForExit()
+
+    rmSync(this.#fixture.getRunDirectory(host), { recursive: true, force: true })
+  }
+}
+
+/** Returns the name of a host's network namespace and switch port, which may have 15 characters. */
+function formatHostName(cluster: ClusterName, name: string): string {
+  return `${cluster.slice(0, 3)}-${name}`
+}
+
+function openClientTap(cluster: ClusterName): EthernetTap {
+  return new EthernetTap('eth0', ['ip', 'netns', 'exec', formatHostName(cluster, CLIENT.name)])
+}
+
+function listHostConfigs(cluster: ClusterName, clusterIndex: number): HostConfig[] {
+  return HOSTS.map(({ name, ipv4 }, index) => ({
+    name: formatHostName(cluster, name),
+    address: ipv4,
+    mac: `02:00:00:00:0${clusterIndex}:0${index}`,
+    loopbackAddresses: [],
+    routes: [],
+    sysctls: {},
+  }))
+}
+
+/** Gives a node its IPv6 address, and starts the server of the one health check that it passes. */
+async function prepareNode(fixture: FailoverFixture, cluster: ClusterName, node: (typeof NODES)[number]) {
+  const host = formatHostName(cluster, node.name)
+  await fixture.host(host).run(['ip', 'address', 'add', `${node.ipv6}/64`, 'dev', 'eth0', 'nodad'])
+
+  const command = [process.execPath, HEALTH_RESPONDER, node.ipv4, String(HEALTH_CHECK_PORTS[node.version])]
+  await fixture.startProcess(host, `health-${host}`, command).waitForLog('ready')
+}
+
+function encodeRequest(ip: string, mac: string): Uint8Array {
+  if (ip.includes(':')) {
+    const addresses = { ...getSolicitedNodeGroup(ip), source: mac, sourceIp: CLIENT.ipv6, linkLayer: mac }
+    return encodeNdpFrame({ type: 'solicitation', ...addresses, target: ip })
+  }
+
+  return encodeArpFrame({
+    operation: 'request',
+    destination: BROADCAST_MAC,
+    source: mac,
+    senderMac: mac,
+    senderIp: parseIpv4(CLIENT.ipv4),
+    targetMac: '00:00:00:00:00:00',
+    targetIp: parseIpv4(ip),
+  })
+}
+
+/** Returns the address and the MAC addresses of an ARP reply or a neighbor advertisement, and null for other frames. */
+function decodeReply(frame: Uint8Array): Readonly<{ ip: string; source: string; destination: string }> | null {
+  const arp = decodeArpFrame(frame)
+  if ('operation' in arp) return arp.operation === 'reply' ? { ...arp, ip: formatIpv4(arp.senderIp) } : null
+
+  const ndp = decodeNdpFrame(frame)
+  return 'type' in ndp && ndp.type === 'advertisement' ? { ...ndp, ip: ndp.target } : null
+}
+
+function parseIpv4(ip: string): number {
+  return Buffer.from(ip.split('.').map(Number)).readUInt32BE()
+}
+
+function formatIpv4(ip: number): string {
+  return [24, 16, 8, 0].map((shift) => (ip >>> shift) & 255).join('.')
+}
