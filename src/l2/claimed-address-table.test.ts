@@ -16,6 +16,8 @@ const buildChange = (
   after: after && buildClaim(ip, after),
 })
 
+const ALL_AND_NAMED: AddressClaim = { ip: A, interfaces: 'all', namedInterfaces: ['eth0', 'eth1'] }
+
 type Step = [service: string, claims: AddressClaim[], changes: AddressClaimChange[]]
 const SCENARIOS: Readonly<{ name: string; steps: Step[] }>[] = [
   {
@@ -57,9 +59,16 @@ const SCENARIOS: Readonly<{ name: string; steps: Step[] }>[] = [
     steps: [
       ['s', [buildClaim(A, ['eth0'])], [buildChange(A, null, ['eth0'])]],
       ['t', [buildClaim(A, ['eth1', 'eth0'])], [buildChange(A, ['eth0'], ['eth0', 'eth1'])]],
-      ['u', [buildClaim(A)], [buildChange(A, ['eth0', 'eth1'], 'all')]],
-      ['u', [], [buildChange(A, 'all', ['eth0', 'eth1'])]],
+      ['u', [buildClaim(A)], [{ ip: A, before: buildClaim(A, ['eth0', 'eth1']), after: ALL_AND_NAMED }]],
+      ['u', [], [{ ip: A, before: ALL_AND_NAMED, after: buildClaim(A, ['eth0', 'eth1']) }]],
       ['t', [], [buildChange(A, ['eth0', 'eth1'], ['eth0'])]],
+    ],
+  },
+  {
+    name: 'ClaimedAddressTable reports a change of only the named interfaces',
+    steps: [
+      ['s', [ALL_AND_NAMED], [{ ip: A, before: null, after: ALL_AND_NAMED }]],
+      ['s', [buildClaim(A)], [{ ip: A, before: ALL_AND_NAMED, after: buildClaim(A) }]],
     ],
   },
   {

@@ -287,6 +287,103 @@ const ADVERTISED = ['eth1 advertisement from fe80::1 to ff02::1']
 const ANSWERED = [`eth1 advertisement from ${VIP6} to fe80::99`]
 const buildIpv6Link = (fields: Partial<Link> = {}) => link(1, { linkLocal: 'fe80::1', ...fields })
 
+const IN_NETWORK = { addresses: [{ address: '192.0.2.11', prefixBits: 24 }] }
+const SECOND_ROUND = ['eth2 request', 'eth2 reply']
+
+test('L2Responder announces each address of a dual-stack Service only in its own network', async () => {
+  const ipv6Link = link(2, { linkLocal: 'fe80::2', addresses: [{ address: '2001:db8::11', prefixBits: 64 }] })
+  const { responder, sent, sendArpRequest, sendSolicitation, nextTick } = setUp([buildIpv6Link(IN_NETWORK), ipv6Link])
+
+  responder.set('ns/s', [buildClaim(), buildClaim('all', VIP6)])
+  await nextTick()
+
+  assert.deepEqual(sent(), [...ROUND, 'eth2 advertisement from fe80::2 to ff02::1'])
+  assert.deepEqual([sendArpRequest(1), sendArpRequest(2)], [['eth1 reply'], []])
+  assert.deepEqual([sendSolicitation(1).length, sendSolicitation(2).length], [0, 1])
+})
+
+test('L2Responder neither reports a conflict nor sends a probe as the address in another network', async () => {
+  const { responder, sendArpRequest, conflicts, nextTick } = setUp([link(1, IN_NETWORK), link(2)])
+  responder.set('ns/s', [buildClaim()])
+  await nextTick()
+
+  sendArpRequest(2, { senderIp: VIP_NUMBER })
+  assert.deepEqual(conflicts, [])
+
+  const frame = encodeArpFrame(buildGratuitousArp('request', VIP_NUMBER, MAC(2)))
+  assert.deepEqual([responder.sendAs(VIP, 'eth1', frame), responder.sendAs(VIP, 'eth2', frame)], [true, false])
+})
+
+test('L2Responder uses an interface that one Service names, although another one names none', async () => {
+  const { responder, sent, nextTick } = setUp([link(1, IN_NETWORK), link(2), link(3)])
+
+  responder.set('ns/s', [buildClaim()])
+  responder.set('ns/t', [buildClaim(['eth2'])])
+  await nextTick()
+
+  assert.deepEqual(sent(), [...ROUND, ...SECOND_ROUND])
+})
+
+test('L2Responder uses all other interfaces if the one in the network is excluded', async () => {
+  const { responder, sent, nextTick } = setUp([link(1, IN_NETWORK), link(2)], { exclude: [/^eth1$/] })
+
+  responder.set('ns/s', [buildClaim()])
+  await nextTick()
+
+  assert.deepEqual(sent(), SECOND_ROUND)
+})
+
+for (const { name, remaining } of [
+  { name: 'loses its lease', remaining: [link(1)] },
+  { name: 'loses its carrier and its lease', remaining: [link(1, { carrier: false })] },
+  { name: 'is set down', remaining: [link(1, { up: false, carrier: false })] },
+  { name: 'vanishes', remaining: [] },
+]) {
+  test(`L2Responder uses no other interface while the one in the network ${name}`, async () => {
+    const { responder, links, sent, sendArpRequest, nextTick, clock } = setUp([link(1, IN_NETWORK), link(2)])
+    links.replace([...remaining, link(2)])
+
+    responder.set('ns/s', [buildClaim()])
+    await nextTick()
+    clock.advance(9000)
+    const otherFrames = sent().filter((frame) => !ROUND.includes(frame))
+    assert.deepEqual([otherFrames, sendArpRequest(2)], [[], []])
+
+    links.replace([link(1, IN_NETWORK), link(2)])
+    await nextTick()
+    sent()
+    assert.deepEqual([sendArpRequest(1), sendArpRequest(2)], [['eth1 reply'], []])
+  })
+}
+
+test('L2Responder announces an address on an interface that joins its network', async () => {
+  const { responder, links, sent, sendArpRequest, nextTick, clock } = setUp([link(1, IN_NETWORK), link(2)])
+  responder.set('ns/s', [buildClaim()])
+  await nextTick()
+  clock.advance(9000)
+  sent()
+
+  links.replace([link(1, IN_NETWORK), link(2, IN_NETWORK)])
+  await nextTick()
+
+  assert.deepEqual(sent(), [...ROUND, ...SECOND_ROUND])
+  assert.deepEqual(sendArpRequest(2), ['eth2 reply'])
+})
+
+test('L2Responder stops announcing on the other interfaces when the first lease arrives', async () => {
+  const { responder, links, sent, sendArpRequest, nextTick, clock } = setUp([link(1), link(2)])
+  responder.set('ns/s', [buildClaim()])
+  await nextTick()
+  assert.deepEqual(sent(), [...ROUND, ...SECOND_ROUND])
+
+  links.replace([link(1, IN_NETWORK), link(2)])
+  await nextTick()
+  clock.advance(9000)
+
+  assert.deepEqual(new Set(sent()), new Set(ROUND))
+  assert.deepEqual(sendArpRequest(2), [])
+})
+
 test('L2Responder replies to neighbor solicitations for an IPv6 claim and sends five unsolicited advertisements', async () => {
   const { responder, sendSolicitation, sendArpRequest, sent, nextTick, clock } = setUp([buildIpv6Link()])
   responder.set('ns/s', [buildClaim('all', VIP6)])

@@ -86,7 +86,7 @@ const STACKED: Readonly<{ title: string; hex: string; expected: Link }>[] = [
   {
     title: 'no active slave for a link of another kind',
     hex: linkMessage('09000000', '43100100', `${named('br0')}${MAC}${kindWithData('bridge')}`),
-    expected: { ...ETHERNET, index: 9, name: 'br0' },
+    expected: { ...ETHERNET, index: 9, name: 'br0', isHostOnly: true },
   },
   {
     title: 'a bond without members as having no carrier',
@@ -403,10 +403,15 @@ for (const { title, hex, hasVrrp = false, expected } of [
 const [WITH_CARRIER, WITHOUT_CARRIER] = ['43100100', '03100000']
 
 /** `ports` has the flags of each port by name. The kernel reports a carrier for the bridge in all cases. */
-const BRIDGE_CASES: readonly Readonly<{ title: string; ports: Record<string, string>; carrier: boolean }>[] = [
+const BRIDGE_CASES: readonly Readonly<{
+  title: string
+  ports: Record<string, string>
+  carrier: boolean
+  isHostOnly?: boolean
+}>[] = [
   { title: 'a working uplink', ports: { eno1: WITH_CARRIER, tap100i0: WITH_CARRIER }, carrier: true },
   { title: 'one of two uplinks', ports: { eno1: WITHOUT_CARRIER, bond0: WITH_CARRIER }, carrier: true },
-  { title: 'only guests', ports: { veth1: WITH_CARRIER, vnet0: WITHOUT_CARRIER }, carrier: true },
+  { title: 'only guests', ports: { veth1: WITH_CARRIER, vnet0: WITHOUT_CARRIER }, carrier: true, isHostOnly: true },
   {
     title: 'guests but no working uplink',
     ports: {
@@ -419,7 +424,7 @@ const BRIDGE_CASES: readonly Readonly<{ title: string; ports: Record<string, str
     carrier: false,
   },
 ]
-for (const { title, ports, carrier } of BRIDGE_CASES) {
+for (const { title, ports, carrier, isHostOnly } of BRIDGE_CASES) {
   test(`decodeLinks reports ${carrier ? 'a' : 'no'} carrier for a bridge with ${title}, and for its VLAN`, () => {
     const onBridge = `${attribute(5, '09000000')}${kind('vlan')}`
     const messages = [
@@ -428,7 +433,10 @@ for (const { title, ports, carrier } of BRIDGE_CASES) {
       linkMessage('0b000000', WITH_CARRIER, `${named('foreign')}${onBridge}${attribute(37, '00000000')}`),
       ...Object.entries(ports).map(([port, flags], at) => linkMessage(`1${at}000000`, flags, named(port) + IN_LINK_9)),
     ]
-    const carriers = decodeLinks(decodeHex(messages.join(' '))).map((one) => one.carrier)
+    const links = decodeLinks(decodeHex(messages.join(' ')))
+
+    const carriers = links.map((one) => one.carrier)
     assert.deepEqual(carriers.slice(0, 3), [carrier, carrier, true])
+    assert.equal(links[0]?.isHostOnly, isHostOnly)
   })
 }

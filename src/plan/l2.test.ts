@@ -512,7 +512,7 @@ for (const { name, testCase, owner } of OWNER_CASES) {
 
 const buildInterfaceAd = (...names: string[]) => buildL2Advertisement(NODES, { interfaces: names })
 const CLAIM_CASES: Readonly<{ name: string; testCase: Case; claims: unknown }>[] = [
-  { name: 'on all interfaces by default', testCase: {}, claims: [{ ip: '10.0.0.1', interfaces: 'all' }] },
+  { name: 'without a choice of interfaces by default', testCase: {}, claims: [{ ip: '10.0.0.1', interfaces: 'all' }] },
   {
     name: 'on the named interfaces, sorted',
     testCase: { spec: { l2: [buildInterfaceAd('eth1', 'eth0')] } },
@@ -524,9 +524,9 @@ const CLAIM_CASES: Readonly<{ name: string; testCase: Case; claims: unknown }>[]
     claims: [{ ip: '10.0.0.1', interfaces: ['eth0', 'eth1', 'eth2'] }],
   },
   {
-    name: 'on all interfaces if one advertisement names none',
+    name: 'on a named interface too if another advertisement names none',
     testCase: { spec: { l2: [buildInterfaceAd('eth1'), everywhere] } },
-    claims: [{ ip: '10.0.0.1', interfaces: 'all' }],
+    claims: [{ ip: '10.0.0.1', interfaces: 'all', namedInterfaces: ['eth1'] }],
   },
   {
     name: 'on the named interfaces despite an unrestricted advertisement for other nodes',

@@ -189,6 +189,8 @@ test('a node whose memberlist link keeps flapping still announces the addresses 
   const cluster = await startQuietCluster(2, ['eth0', SECOND_LINK])
   const node = cluster.getNode(0)
   const announced = recordAnnouncements(node)
+  const addressesOfPeer = new Set(cluster.listOwnedAddresses(cluster.getNode(1)))
+  assert.ok(addressesOfPeer.size > 0)
 
   cluster.crash(cluster.getNode(1))
   for (let flaps = 0; flaps < 8; flaps++) {
@@ -198,7 +200,7 @@ test('a node whose memberlist link keeps flapping still announces the addresses 
     await cluster.advance(1000)
   }
 
-  assert.deepEqual(announced, new Set(cluster.ips))
+  assert.deepEqual(announced, addressesOfPeer)
 })
 
 test('a drained node announces nothing, although its planning takes many time slices', async (t) => {

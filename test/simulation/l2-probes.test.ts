@@ -82,7 +82,7 @@ class ProbeFixture {
     return this.events.map(({ reason, message }) => `${reason} ${message}`)
   }
 
-  #addProber({ name, speaker, membership, links, probeSources }: SimSpeakerNode): void {
+  #addProber({ name, speaker, membership, responder, links, probeSources }: SimSpeakerNode): void {
     const deps = { membership, probeSources, clock: this.cluster.clock, log: createLog('none') }
     const openPort = () => {
       const port: SimArpProbeSocket = new SimArpProbeSocket((frame) => {
@@ -106,6 +106,7 @@ class ProbeFixture {
       ...resolvers,
       conflicts,
       speaker,
+      responder,
       links,
       readDefaultGateways: () => this.gateways,
     })
@@ -389,6 +390,21 @@ for (const { name, settings, reason } of [
     assert.match(fixture.reports.at(-1)?.skipped ?? '', reason)
   })
 }
+
+test('a speaker sends no ARP/NDP probe into another network while the lease in the network of the address is missing', async () => {
+  const internal = { name: 'eth0', addresses: [{ address: formatSimNodeAddress(0), prefixBits: 24 }] }
+  const clients = { name: 'eth1', addresses: [{ address: '10.20.255.1', prefixBits: 16 }] }
+  const { cluster, probes } = await ProbeFixture.start([{ links: [internal, clients] }])
+  await cluster.advance(10_000)
+  assert.deepEqual(new Set(probes.map(({ senderIp }) => senderIp)), new Set([0x0a14_ff01]))
+
+  cluster.setLinks(cluster.getNode(0), [internal, { ...clients, addresses: [] }])
+  probes.length = 0
+  cluster.addServices(1)
+  await cluster.advance(70_000)
+
+  assert.deepEqual(probes, [])
+})
 
 test('a speaker resumes its ARP/NDP probes when its interface gets a permanent address', async () => {
   const fixture = await ProbeFixture.start([buildLinkSettings('10.9.9.9', 32)])

@@ -157,6 +157,27 @@ test("the responder replies on a macvlan with the macvlan's MAC address", async 
   await waitForArpResponders(tap)
 })
 
+test('the responder replies only in the network of the address, also while its lease is missing', async () => {
+  const lan = await createTappedLink()
+  createVethPairWithoutIpv6('guests', 'later')
+  deferCleanup(() => runIp('link', 'del', 'later'))
+  const guests = await openTap('later')
+  runIp('address', 'add', '198.51.100.11/24', 'dev', 'near')
+  await spawnResponder()
+  await waitForArpResponders(lan, readInterfaceMac('near'))
+
+  runIp('address', 'flush', 'dev', 'near')
+  assert.deepEqual(await guests.drainWhenIdle(1300), [], 'no round of gratuitous ARP reaches the guests')
+  assert.deepEqual(await queryArpResponders(guests), [])
+  await waitForArpResponders(lan, readInterfaceMac('near'))
+
+  // The network moves to the other interface.
+  runIp('address', 'add', '198.51.100.11/24', 'dev', 'guests')
+  assert.ok(await waitForGratuitousArp(guests, readInterfaceMac('guests')))
+  await waitForArpResponders(guests, readInterfaceMac('guests'))
+  await waitForArpResponders(lan)
+})
+
 test('the responder ignores an excluded interface, even if it is configured by name', async () => {
   createVethPairWithoutIpv6('later', 'behind')
   deferCleanup(() => runIp('link', 'del', 'later'))

@@ -38,7 +38,7 @@ async function startFeature(
   const forwarding = new ForwardingFeature({
     node: 'a',
     agent,
-    responder: { restrict() {} },
+    responder: { restrict() {}, networks: [] },
     log: createLog('none'),
     links,
     kubeProxy: new KubeProxyDetector({ links, clock }),

@@ -79,7 +79,8 @@ export function createForwardingFixture(
 
   const links = new SimLinks([UPLINK])
   const log = createLog('error', () => {})
-  const responder = new L2Responder({ fastPath: new SimNeighborFastPath(), links, clock, log, excludeInterfaces: [] })
+  const { excludeInterfaces = [] } = overrides
+  const responder = new L2Responder({ fastPath: new SimNeighborFastPath(), links, clock, log, excludeInterfaces })
 
   const strictLinks = new Set<string>()
   const kernel = { isStrict: (link: string) => strictLinks.has(link), defaultLink: () => UPLINK.name }
@@ -88,10 +89,10 @@ export function createForwardingFixture(
     isForwardingEnabled: true,
     rejectsUnusedPorts: true,
     reachability: null,
-    excludeInterfaces: [],
+    excludeInterfaces,
     ...overrides,
     rules,
-    restrictLinks: (key, restrictions) => responder.restrict(key, restrictions),
+    responder,
     links,
     kernel,
     clock,
