@@ -3,9 +3,16 @@
  * Tracks the addresses that this node announces in layer 2 mode, across all Services. Services may share an address. A
  * shared address is announced on the union of the Services' interfaces, until the last Service releases it.
  */
+import { isDeepStrictEqual } from 'node:util'
 
-/** An IP address that this node announces with ARP or NDP, and the interfaces on which it does so. */
-export type AddressClaim = Readonly<{ ip: string; interfaces: 'all' | readonly string[] }>
+/** An IP address that this node announces with ARP or NDP, and the interfaces on which it may do so. */
+export type AddressClaim = Readonly<{
+  ip: string
+  /** 'all' means that an advertisement names no interface, so that `selectInterfaces` chooses among all of them. */
+  interfaces: 'all' | readonly string[]
+  /** With 'all', the interfaces that other advertisements name. They are always used. */
+  namedInterfaces?: readonly string[]
+}>
 
 /**
  * The layer 2 announcement of an IP address by this node, before and after a change. Null means that the node does not
@@ -34,7 +41,7 @@ export class ClaimedAddressTable {
 
     return [...mergedClaimsBefore]
       .map(([ip, before]) => ({ ip, before, after: this.get(ip) }))
-      .filter(({ before, after }) => !isSameClaim(before, after))
+      .filter(({ before, after }) => !isDeepStrictEqual(before, after))
   }
 
   /**
@@ -77,7 +84,10 @@ export class ClaimedAddressTable {
   #merge(ip: string): AddressClaim | null {
     const refCounts = this.#refCounts.get(ip)
     if (!refCounts) return null
-    return { ip, interfaces: refCounts.allInterfaces > 0 ? 'all' : [...refCounts.interfaces.keys()].toSorted() }
+
+    const named = [...refCounts.interfaces.keys()].toSorted()
+    if (refCounts.allInterfaces === 0) return { ip, interfaces: named }
+    return { ip, interfaces: 'all', ...(named.length > 0 && { namedInterfaces: named }) }
   }
 
   /** Returns the number of claimed addresses. */
@@ -92,26 +102,18 @@ export class ClaimedAddressTable {
     }
   }
 
-  #adjustRefCounts({ ip, interfaces }: AddressClaim, delta: 1 | -1): void {
+  #adjustRefCounts({ ip, interfaces, namedInterfaces = [] }: AddressClaim, delta: 1 | -1): void {
     const refCounts = this.#refCounts.get(ip) ?? { allInterfaces: 0, interfaces: new Map<string, number>() }
     this.#refCounts.set(ip, refCounts)
 
-    if (interfaces === 'all') {
-      refCounts.allInterfaces += delta
-    } else {
-      for (const name of interfaces) {
-        const count = (refCounts.interfaces.get(name) ?? 0) + delta
-        if (count > 0) refCounts.interfaces.set(name, count)
-        else refCounts.interfaces.delete(name)
-      }
+    if (interfaces === 'all') refCounts.allInterfaces += delta
+
+    for (const name of interfaces === 'all' ? namedInterfaces : interfaces) {
+      const count = (refCounts.interfaces.get(name) ?? 0) + delta
+      if (count > 0) refCounts.interfaces.set(name, count)
+      else refCounts.interfaces.delete(name)
     }
 
     if (refCounts.allInterfaces === 0 && refCounts.interfaces.size === 0) this.#refCounts.delete(ip)
   }
-}
-
-function isSameClaim(a: AddressClaim | null, b: AddressClaim | null): boolean {
-  if (!a || !b) return a === b
-  // Assumes that no interface name contains a comma or is "all".
-  return a.interfaces.toString() === b.interfaces.toString()
 }

@@ -47,6 +47,8 @@ export type Link = Readonly<{
   onLinkPrefixes?: readonly string[]
   /** Whether the interface is a bridge that has uplinks, or a VLAN or macvlan on such a bridge. */
   isBridged?: boolean
+  /** Whether the interface is a bridge without uplinks, such as that of a CNI plugin or of Docker. */
+  isHostOnly?: boolean
   /** For a macvlan, the index of the interface on which it is stacked, if that is in this network namespace. */
   macvlanParent?: number
   /** Whether the interface is a VRF device. */

@@ -114,7 +114,7 @@ const GUEST_PORT_PATTERN = /^(?:tap|vnet|veth|fw)/
 /**
  * Sets `isBridged` for each bridge that has uplinks, and for the VLANs and macvlans on such a bridge. Clears their
  * `carrier` if all uplinks lack a carrier. The kernel reports that a bridge has a carrier as long as any port has one,
- * even the port of a guest.
+ * even the port of a guest. Sets `isHostOnly` for each other bridge.
  */
 function applyUplinkCarriers(links: readonly DecodedLink[]): Link[] {
   // The uplinks of a bridge are its ports that do not lead to guests. A bridge without uplinks maps to undefined.
@@ -130,7 +130,7 @@ function applyUplinkCarriers(links: readonly DecodedLink[]): Link[] {
     // the lookup finds no uplinks.
     const bridgeIndex = kind.endsWith('vlan') ? parent : link.index
     const uplinks = uplinksByBridge.get(bridgeIndex)
-    if (!uplinks) return link
+    if (!uplinks) return kind === 'bridge' ? { ...link, isHostOnly: true } : link
     return { ...link, isBridged: true, carrier: link.carrier && uplinks.some(({ carrier }) => carrier) }
   })
 }

@@ -5,6 +5,7 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { AddressProbe } from '../../l2/address-probe.ts'
+import { isSelected, listInterfaceNetworks, selectInterfaces } from '../../l2/interface-networks.ts'
 import { OperationalError } from '../../lib/errors.ts'
 import { formatIp, parseIp } from '../../net/ip.ts'
 import type { Link } from '../../net/links.ts'
@@ -17,21 +18,25 @@ const POLL_INTERVAL_MS = 20
 export type NextHop = Readonly<{ ip: string; link: Link; mac: string }>
 
 /**
- * Resolves the next hop for `address` by sending ARP requests on all links of the probe, first for the address and then
- * for the default gateways. Throws an OperationalError if no host replies, if no link has a permanent IPv4 address, or
- * without CAP_NET_RAW.
+ * Resolves the next hop for `address` by sending ARP requests, first for the address and then for the default gateways.
+ * Each request is sent on the links that `selectInterfaces` chooses. Throws an OperationalError if no host replies, if
+ * no link has a permanent IPv4 address, or without CAP_NET_RAW.
  */
 export async function resolveNextHop(probe: AddressProbe, address: string): Promise<NextHop> {
   const gateways = readIpv4DefaultGateways().flatMap((gateway) => parseIp(gateway) ?? [])
+  const networks = listInterfaceNetworks(probe.links)
+
   let isSent = false
   for (const ip of [address, ...gateways.map(formatIp)]) {
-    const isProbeSent = probe.sendProbe(ip)
+    const interfaces = selectInterfaces({ ip, interfaces: 'all' }, networks)
+    const links = probe.links.filter(({ name }) => isSelected(interfaces, name))
+    const isProbeSent = probe.sendProbe(ip, links)
     if (!isProbeSent) continue
     isSent = true
 
     for (let remainingMs = ARP_TIMEOUT_MS; remainingMs > 0; remainingMs -= POLL_INTERVAL_MS) {
       await sleep(POLL_INTERVAL_MS)
-      for (const link of probe.links) {
+      for (const link of links) {
         const mac = readLatestMac(probe, { ip, link })
         if (mac) return { ip, link, mac }
       }

@@ -106,7 +106,8 @@ function findCoverageWarning(narrow: Advertisement, wide: Advertisement): Proble
 
   const { field, noun } = firstRestriction
   const other = `${object.kind} ${wide.object.metadata.name}`
-  const amount = wide.spec[field].length === 0 ? 'all' : 'the same and additional'
+  const unrestricted = field === 'interfaces' ? 'the default' : 'all'
+  const amount = wide.spec[field].length === 0 ? unrestricted : 'the same and additional'
   const action = isManagedByController(wide.object) ? 'Restrict' : 'Restrict or delete'
   const message = `This restriction has no effect on ${formatNamedList('pool', [...pools])}, because ${other} selects ${amount} ${noun}. An address is announced wherever any advertisement allows it. ${action} ${other}.`
   return buildLintWarning(object, { field: `spec.${field}`, code: 'ineffectiveRestriction', message })

@@ -9,7 +9,7 @@ export type L2Advertisement = Readonly<{
   nodes: ReadonlySet<string>
   /** The nodeSelectors, if there are any and no Node is known (see node-overlap.ts). */
   unresolvedSelectors?: readonly Selector[]
-  /** Interfaces on which to announce. An empty list means every interface. */
+  /** Interfaces on which to announce. An empty list means those in the network of the address. */
   interfaces: readonly string[]
   serviceSelectors: readonly Selector[]
   /**

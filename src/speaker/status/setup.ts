@@ -11,6 +11,7 @@ import type { AccessProblem } from '../../diagnostics/access-problems.ts'
 import type { SpeakerFlags } from '../../flags/daemon-flags.ts'
 import type { KubeInformerSet } from '../../kube/informer-set.ts'
 import type { OwnerReference } from '../../kube/status-writer.ts'
+import { filterExcludedLinks } from '../../l2/interface-filter.ts'
 import { runInBackground } from '../../lib/background-task.ts'
 import { systemClock as clock, type Timer } from '../../lib/clock.ts'
 import type { Log } from '../../lib/log.ts'
@@ -22,6 +23,7 @@ import { collectNodeFindings } from '../node-checks/collect-findings.ts'
 import { checkGossipPort } from '../node-checks/gossip-port-check.ts'
 import { startLinkHealthChecks } from '../node-checks/link-health.ts'
 import { NodeCheckRunner } from '../node-checks/runner.ts'
+import { buildLayer2InterfacesStatus } from './layer2-interfaces.ts'
 import { SpeakerStatusReporter } from './status-reporter.ts'
 
 type ReporterDeps = DaemonKubeClient &
@@ -130,7 +132,7 @@ function createStatusReporter(
   components: SpeakerComponents,
   { api, namespace, log, kube, flags }: ReporterDeps,
 ): SpeakerStatusReporter {
-  const { speaker, membership, bgpAnnouncer, conflicts, links, excludeInterfaces } = components
+  const { speaker, membership, bgpAnnouncer, conflicts, responder, links, excludeInterfaces } = components
   const { view } = speaker
 
   const reporter = new SpeakerStatusReporter({
@@ -164,6 +166,14 @@ function createStatusReporter(
   membership?.bootDelay?.onFindings((findings) => reporter.state.setFindings(findings, 'bootDelay'))
   membership?.lastResort.onFindings((findings) => reporter.state.setFindings(findings, 'lastResort'))
   bgpAnnouncer.onStatsChange(() => reporter.onSessionsChange())
+
+  const reportInterfaces = () => {
+    const allowedLinks = filterExcludedLinks(links.list(), excludeInterfaces).values()
+    const layer2Interfaces = buildLayer2InterfacesStatus(allowedLinks, responder.networks)
+    reporter.state.setFindings([], 'interfaces', { layer2Interfaces })
+  }
+  links.onChange(reportInterfaces)
+  reportInterfaces()
 
   return reporter
 }

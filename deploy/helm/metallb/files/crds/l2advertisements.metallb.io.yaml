@@ -46,7 +46,8 @@ spec:
               type: object
               properties:
                 interfaces:
-                  description: 'Names of the network interfaces on which nodes announce. Default: all interfaces.'
+                  description: 'Names of the network interfaces on which nodes announce. Default: those in the network of the
+                    address, or all if a node has none there.'
                   type: array
                   items:
                     type: string

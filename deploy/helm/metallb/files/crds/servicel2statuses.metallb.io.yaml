@@ -49,7 +49,7 @@ spec:
               type: object
               properties:
                 interfaces:
-                  description: Network interfaces on which the Service is announced. Absent if it is announced on all.
+                  description: Network interfaces on which the Service is announced. Absent if an advertisement names none.
                   type: array
                   items:
                     description: One network interface.

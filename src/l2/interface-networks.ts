@@ -1,0 +1,60 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Selects the interfaces on which an address is announced or probed. In another network, the same address may belong to
+ * another host, from which an announcement would take it.
+ */
+import { parseIp } from '../net/ip.ts'
+import { type Link, listAttachedNetworks } from '../net/links.ts'
+import { type Cidr, formatCidr, isIpInCidrPrefix } from '../net/prefix.ts'
+import type { AddressClaim } from './claimed-address-table.ts'
+import { explainUnusableLink } from './interface-filter.ts'
+
+/** States that the interface with this name is in a network. */
+export type InterfaceNetwork = Readonly<{ name: string; network: Cidr }>
+
+/** Limits the memory for lost networks, because router advertisements can add and remove any number of prefixes. */
+const MAX_LOST_ENTRIES = 256
+
+/**
+ * Returns the networks of the links that can use ARP once they are up. A macvlan and its parent are in the same
+ * networks. A bridge without uplinks is in none, because no client arrives there.
+ *
+ * A network of `previous` that no link has now keeps its interfaces, since a carrier or a lease may only be missing for
+ * a while. The caller must remove the excluded links.
+ */
+export function listInterfaceNetworks(
+  links: Iterable<Link>,
+  previous: readonly InterfaceNetwork[] = [],
+): readonly InterfaceNetwork[] {
+  const usable = [...links].filter((link) => [null, 'down'].includes(explainUnusableLink(link, 'arp')))
+  const cards = Map.groupBy(usable, ({ macvlanParent, index }) => macvlanParent ?? index)
+
+  const current = [...cards.values()].flatMap((card) => {
+    const networks = listAttachedNetworks(card.filter(({ isHostOnly }) => !isHostOnly))
+    return networks.flatMap((network) => card.map(({ name }) => ({ name, network })))
+  })
+
+  const prefixes = new Set(current.map(({ network }) => formatCidr(network)))
+  const lost = previous.filter(({ network }) => !prefixes.has(formatCidr(network)))
+  return [...current, ...lost.slice(0, MAX_LOST_ENTRIES)]
+}
+
+/**
+ * Returns the interfaces on which a claim applies. A claim for 'all' is narrowed to the interfaces in the network of
+ * its address and its `namedInterfaces`. It stays 'all' only if no interface is in that network, as for a routed pool.
+ */
+export function selectInterfaces(
+  { ip, interfaces, namedInterfaces = [] }: AddressClaim,
+  networks: readonly InterfaceNetwork[],
+): AddressClaim['interfaces'] {
+  if (interfaces !== 'all') return interfaces
+
+  const address = parseIp(ip)
+  const inNetwork = networks.flatMap(({ name, network }) => (address && isIpInCidrPrefix(network, address) ? name : []))
+  return inNetwork.length > 0 ? [...new Set([...inNetwork, ...namedInterfaces])].toSorted() : 'all'
+}
+
+/** Reports whether a result of `selectInterfaces` includes an interface. */
+export function isSelected(interfaces: AddressClaim['interfaces'], name: string): boolean {
+  return interfaces === 'all' || interfaces.includes(name)
+}
