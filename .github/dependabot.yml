@@ -18,7 +18,7 @@ updates:
       node: {patterns: ["node-linux-*"]}
       development: {dependency-type: development, update-types: [minor, patch]}
     ignore:
-      # A new major version of Node is a decision (docs/dev/decisions/0001-pinned-node.md).
+      # A new major version of Node is chosen by hand (docs/dev/design/build.md#the-pinned-node).
       - {dependency-name: "node-linux-*", update-types: ["version-update:semver-major"]}
       - {dependency-name: "@types/node", update-types: ["version-update:semver-major"]}
 

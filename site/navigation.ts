@@ -36,15 +36,8 @@ export function listNavigationPaths(items: readonly NavigationItem[]): string[] 
 /** The sections of both sidebars. */
 export type Navigation = Readonly<{ user: NavigationItem[]; developer: NavigationItem[] }>
 
-/** Builds both sidebars. Decision records are not listed by hand: those among `pages` appear under their titles. */
-export function buildNavigation(pages: readonly string[], read: (path: string) => string): Navigation {
+/** Builds both sidebars from the two tables of contents. */
+export function buildNavigation(read: (path: string) => string): Navigation {
   const parse = (path: string) => parseContents(path, read(path))
-  const decisions = pages
-    .filter((path) => /^docs\/dev\/decisions\/\d/.test(path))
-    .toSorted()
-    .map((path) => ({ text: (/^# (.+)/m.exec(read(path))?.[1] ?? path).replaceAll('`', ''), path, items: [] }))
-  return {
-    user: parse('docs/README.md'),
-    developer: [...parse('docs/dev/README.md'), { text: 'Decision records', items: decisions }],
-  }
+  return { user: parse('docs/README.md'), developer: parse('docs/dev/README.md') }
 }

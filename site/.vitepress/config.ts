@@ -18,7 +18,7 @@ const { base, repositoryUrl } = settings
 const candidates = globSync(['*.md', 'docs/**/*.md'], { cwd: ROOT })
 const pages = candidates.filter(isPage)
 const readRepoFile = (path: string) => readFileSync(join(ROOT, path), 'utf8')
-const navigation = buildNavigation(pages, readRepoFile)
+const navigation = buildNavigation(readRepoFile)
 const logo = `data:image/svg+xml,${encodeURIComponent(readRepoFile('site/logo.svg'))}`
 
 /** Converts a section. VitePress expands the collapsed section that contains the current page. */

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Checks that a daemon has its RBAC permissions and that its informers are in sync, periodically and whenever a request
- * is denied (docs/dev/decisions/0030-api-access-checks.md).
+ * is denied (docs/dev/design/api-client.md#access-checks).
  */
 import { isDeepStrictEqual } from 'node:util'
 import { type AccessProblem, type AccessReport, buildAccessFindings } from '../diagnostics/access-problems.ts'

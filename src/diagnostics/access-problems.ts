@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Describes why a daemon cannot use the Kubernetes API as it needs to: a missing CRD, a missing RBAC permission or an
- * informer that is not in sync (docs/dev/decisions/0030-api-access-checks.md). The daemons and the CLI use the same
+ * informer that is not in sync (docs/dev/design/api-client.md#access-checks). The daemons and the CLI use the same
  * wording.
  */
 

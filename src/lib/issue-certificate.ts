@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Issues a self-signed certificate in a short-lived child process. If a daemon loaded the X.509 library itself, the
- * library would stay in memory until the daemon exits (docs/dev/decisions/0007-own-certificates.md).
+ * library would stay in memory until the daemon exits (docs/dev/design/controller.md#certificates).
  */
 import { execFile } from 'node:child_process'
 import { extname, join } from 'node:path'

@@ -10,7 +10,7 @@ import { stripPromptsAndOutput } from '../../site/transcripts.ts'
 import { findViolations, listRepoFiles, readRepoFile } from './repo-files.ts'
 
 const pages = listRepoFiles().filter(isPage)
-const { user, developer } = buildNavigation(pages, readRepoFile)
+const { user, developer } = buildNavigation(readRepoFile)
 /** The site's header and sidebars link to these pages themselves. */
 const ENTRY_PAGES = ['docs/index.md', 'docs/README.md', 'docs/dev/README.md']
 

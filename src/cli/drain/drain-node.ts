@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Drains and undrains a node through its annotation (docs/dev/decisions/0019-drain.md). Only the node's speaker takes
- * part, so this works while no controller runs.
+ * Drains and undrains a node through its annotation (docs/dev/design/failover.md#drain-and-failback). Only the node's
+ * speaker takes part, so this works while no controller runs.
  */
 
 import { hasFinding } from '../../diagnostics/speaker-findings.ts'

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Reads and builds the AddressReservation that requests a move (docs/dev/decisions/0025-address-reservations.md). An
+ * Reads and builds the AddressReservation that requests a move (docs/dev/design/controller.md#address-reservations). An
  * annotation records how to undo the request, so that another run of the command can cancel it.
  */
 

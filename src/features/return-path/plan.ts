@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Decides on which interface a node finds the gateway of a pool (spec.gateways), and by which method it sends replies
- * there. See docs/dev/decisions/0039-return-path.md.
+ * there. See docs/dev/design/packet-rules.md#return-path.
  */
 import type { ConfigModel } from '../../model/config/config-model.ts'
 import { doesPoolOverlapNetwork, type Pool } from '../../model/pool/pool.ts'

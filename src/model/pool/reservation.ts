@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Parses AddressReservations, the only place that records which Service has or had an address
- * (docs/dev/decisions/0025-address-reservations.md). An object that an administrator creates has a spec and is a
+ * (docs/dev/design/controller.md#address-reservations). An object that an administrator creates has a spec and is a
  * `Reservation`. An object that the controller creates has only a status and is a `RetentionRecord`.
  */
 

@@ -6,7 +6,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* docs/dev/decisions/0039-return-path.md lists the bits that other programs use. */
+/* docs/dev/design/packet-rules.md#return-path lists the bits that other programs use. */
 #define DEFAULT_MARK_MASK 0x101f
 #define SLOT_BITS 4
 #define MAX_GATEWAYS ((1 << SLOT_BITS) - 1)

@@ -115,9 +115,10 @@ const PER_SERVICE = new Set(['services', 'events'])
 
 /**
  * Counts the controller's API requests while idle, and its writes after irrelevant changes. Lease renewals and the
- * permission reviews (docs/dev/decisions/0030-api-access-checks.md) have a fixed rate and are
- * excluded. The report for the CLI costs up to 39 requests every five minutes (docs/dev/decisions/0029-controller-report.md).
- * This measurement ends before the second report is due, so it checks that nothing else has caused one.
+ * permission reviews (docs/dev/design/api-client.md#access-checks) have a fixed rate and are
+ * excluded. The report for the CLI costs up to 39 requests every five minutes
+ * (docs/dev/design/diagnostics.md#the-controllers-report). This measurement ends before the second report is due, so it
+ * checks that nothing else has caused one.
  */
 async function measureIdle({ server }: BenchClusterFixture): Promise<Measurement[]> {
   const before = filterControllerRequests(server.readAuditEvents()).length

@@ -97,7 +97,7 @@ export function isBgpAndBfdUp({ state, bfd }: SpeakerPeerStatus): boolean {
 
 /**
  * Waits until BGP and BFD are up and a further BFD packet has arrived. Call it before breaking the path: silence that
- * begins just when BGP comes up is treated as a replaced BFD session, which gets 3 s to come back (decision 0014).
+ * begins just when BGP comes up is treated as a replaced BFD session, which gets 3 s to come back.
  */
 export async function waitForStableBfd(target: Parameters<typeof waitForSpeakerPeer>[0]): Promise<void> {
   let first: SpeakerPeerStatus | null = null
