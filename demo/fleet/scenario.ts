@@ -61,7 +61,7 @@ const TIMEOUT_MS = 30_000
 /**
  * The failover limit for a hostname, `MAX_FAILURE_DETECTION_MS`, applies to the DNS servers. A client also waits for
  * its resolver, which caches the old record for the TTL and retries the lost servers with exponential backoff. Unbound
- * needs a random 0 to 5 s for that (docs/dev/demo.md), so the client's limit is the sum of both.
+ * needs a random 0 to 5 s for that, so the client's limit is the sum of both.
  */
 const RESOLVER_LIMIT_MS = MAX_FAILURE_DETECTION_MS + 5000
 /** Covers several evaluations by each fleet controller. */

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Renders the controller's `status` response as a human-readable cluster overview. */
+/** Renders the `status` response as a human-readable cluster overview. */
 
 import { DIAGNOSTICS_FEATURES } from '../../cluster-state/responses/features.ts'
 import { computeExitStatus } from '../../diagnostics/exit-status.ts'

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * In-memory dry run that evaluates the effect of a change on one Service, using the controller's cached objects. It
+ * In-memory dry run that evaluates the effect of a change on one Service, using the objects of the cluster. It
  * runs the same configuration, allocation and planning code as the daemons and `simulate`, and writes nothing.
  */
 
@@ -27,7 +27,7 @@ import { deriveLastResortState } from '../../plan/last-resort.ts'
 import type { ClusterState } from '../../plan/planner-input.ts'
 import type { ClusterView } from '../cluster-view.ts'
 
-/** Input of a dry run: the Service to evaluate, the controller's caches, and data fetched from the API server. */
+/** Input of a dry run: the Service to evaluate, the cached objects, and data fetched from the API server. */
 export type DryRunInput = Readonly<{
   view: Pick<ClusterView, 'configuration' | 'services' | 'getExcludedAddresses' | 'reservationStore'>
   /** The Service to evaluate, as `namespace/name`. */

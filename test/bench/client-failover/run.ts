@@ -13,7 +13,7 @@ import { exceedsThreshold, formatReport } from '../report.ts'
 import { BGP } from './bgp.ts'
 import { type BenchCluster, createBenchCluster, installChart } from './cluster.ts'
 import { formatTimeSeries } from './connections.ts'
-import { buildFigures, buildVariantFigures, formatComparison, type VariantResult } from './figures.ts'
+import { buildFigures, buildVariantFigures, formatComparison, formatComparisonCsv, type VariantResult } from './figures.ts'
 import { LAYER2 } from './layer2.ts'
 import type { BenchProtocol } from './protocol.ts'
 
@@ -21,6 +21,14 @@ const ROOT = join(import.meta.dirname, '../../..')
 const OUTPUT_DIRECTORY = join(ROOT, 'build/bench/client-failover')
 const RECORDED_PAGE = join(ROOT, 'docs/dev/client-failover.md')
 const RECORDED_SERIES = join(ROOT, 'docs/dev/power-loss.csv')
+/** The figures that the page shows. A CSV file beside it has all. */
+const MAIN_FIGURES = [
+  /^idle: memory/,
+  /^power-loss: (?:cluster|local)(?:-announcer)?(?:-old-client)?, (?:failed|slow or failed|lost UDP queries)$/,
+  /^power-loss: the address/,
+  /^rollout: open at the start/,
+  /^(?:graceful-)?kill: .*reset or hung$/,
+]
 
 const PROTOCOLS = [LAYER2, BGP]
 /** In this order, no rules of the agent can remain for the variant without it. */
@@ -130,8 +138,10 @@ function recordRun(protocol: BenchProtocol, results: readonly VariantResult[], i
   const sections = readFileSync(RECORDED_PAGE, 'utf8').split(/\n(?=## )/)
   const index = sections.findIndex((section) => section.startsWith(heading))
   sections[index === -1 ? sections.length : index] =
-    `${heading}\n${date}, ${commit}. ${machine}\n\n${formatComparison(results)}`
+    `${heading}\n${date}, ${commit}. ${machine}\n\n${formatComparison(results, MAIN_FIGURES)}`
   writeFileSync(RECORDED_PAGE, sections.join('\n'))
+
+  writeFileSync(join(ROOT, `docs/dev/client-failover-${protocol.name}.csv`), formatComparisonCsv(results))
   if (protocol === LAYER2) copyFileSync(join(OUTPUT_DIRECTORY, protocol.name, 'power-loss.csv'), RECORDED_SERIES)
 }
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Verifies that the client impact of each failure is within the limits in scenarios.ts, and that
- * docs/dev/failures-measured.md covers every scenario.
+ * docs/dev/benchmarks.md covers every scenario.
  */
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
@@ -15,7 +15,7 @@ const API_OUTAGE_SECONDS = 20
 /** Factor on the time limits, because the machine may be busy. */
 const TOLERANCE = 2
 
-test('docs/dev/failures-measured.md describes every failure scenario', () => {
+test('docs/dev/benchmarks.md describes every failure scenario', () => {
   assert.deepEqual(findUndocumentedScenarios(readFileSync(RESULTS_DOC_PATH, 'utf8'), FAILURE_SCENARIOS), [])
 })
 

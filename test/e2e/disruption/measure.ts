@@ -2,7 +2,7 @@
 /**
  * Runs the scenarios of failures.test.ts with a ten-minute API server outage, as part of `make soak`. It exits with
  * status 1 if the client impact exceeds a documented limit. `--record` writes the table in
- * docs/dev/failures-measured.md.
+ * docs/dev/benchmarks.md.
  */
 import { readFileSync, writeFileSync } from 'node:fs'
 import { availableParallelism, loadavg } from 'node:os'

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Compares the measured client impact with the documented limits, and formats the table in
- * docs/dev/failures-measured.md.
+ * docs/dev/benchmarks.md.
  */
 import { countBursts } from '../../framework/netns/traffic-generator.ts'
 import type { AnnouncementMode, ClientImpact, TrafficImpact } from './client-impact.ts'

@@ -5,7 +5,7 @@ import { runScriptInSandbox } from '../../framework/netns/run-script-in-sandbox.
 import type { ScenarioMeasurement } from './results-table.ts'
 import type { ScenarioResult } from './scenario-runner.ts'
 
-export const RESULTS_DOC_PATH = join(import.meta.dirname, '../../../docs/dev/failures-measured.md')
+export const RESULTS_DOC_PATH = join(import.meta.dirname, '../../../docs/dev/benchmarks.md')
 
 /**
  * Runs the failure scenarios in a sandbox and returns their measurements. `apiOutageSeconds` is the duration of the API

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Lists the failure scenarios of docs/dev/failures-measured.md in the order of its table.
+ * Lists the failure scenarios of docs/dev/benchmarks.md in the order of its table.
  */
 
 import { DETECTOR_GRACE_MS } from '../../../src/speaker/membership/config.ts'
