@@ -169,7 +169,7 @@ const OUTCOMES: readonly (Case & { status: number })[] = [
     name: 'succeeds if only the ping gets no reply',
     overrides: { ping: '*) exit 1;;' },
     status: 0,
-    output: /did not answer ping.*docs\/guides\/ping\.md/,
+    output: /did not answer ping.*docs\/guides\/services\.md#answer-ping/,
   },
   {
     name: 'does not mention ping on a machine without it',

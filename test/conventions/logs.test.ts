@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Checks how the sources write output, and that docs/reference/logs.md lists the structured log keys. The type checker ensures
- * that log calls use only those keys.
+ * Checks how the sources write output, and that docs/reference/events.md lists the structured log keys. The type
+ * checker ensures that log calls use only those keys.
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -20,8 +20,8 @@ test('only the output modules write directly to stdout, stderr or the console', 
   assert.deepEqual(problems, [])
 })
 
-test('docs/reference/logs.md documents exactly the structured log keys that the code defines', () => {
-  const [, section = ''] = readRepoFile('docs/reference/logs.md').split('\n| key | contains |\n')
+test('docs/reference/events.md documents exactly the structured log keys that the code defines', () => {
+  const [, section = ''] = readRepoFile('docs/reference/events.md').split('\n| key | contains |\n')
   const [table = ''] = section.split('\n\n')
   const documented = table.split('\n').flatMap((row) => {
     const [, names = ''] = row.split('|')

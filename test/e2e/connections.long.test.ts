@@ -99,7 +99,7 @@ test('drain reports the connections that still pass through the node, and waits 
   await waitForPluginOutput(mention('no open connection', 'node-1'), 'drain', 'node-1', '--wait-for-connections', '20s')
 })
 
-// kube-proxy is in nftables mode here. In iptables mode, single connections can fail (docs/guides/rolling-updates.md).
+// kube-proxy is in nftables mode here. In iptables mode, single connections can fail (docs/guides/traffic-policy.md).
 test('with connection forwarding, rolling updates refuse and break no connection', async (t) => {
   await assertRollingUpdates(t, fixture, { updates: 2, keepsConnections: true })
 })

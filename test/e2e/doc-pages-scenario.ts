@@ -26,10 +26,10 @@ export async function runDocPagesScenario(t: TestContext, { hasGuides }: { hasGu
     return new DocPageRunner('test/e2e/guide-checks.md', fixture.shell).run(heading)
   }
 
-  /** Runs a section of packet-capture.md while the fault that it describes is present. */
+  /** Runs a section of data-path.md while the fault that it describes is present. */
   async function runWithFault(heading: string, inject: string, repair: string): Promise<void> {
     await fixture.shell.runOrFail(inject)
-    await getPage('guides/packet-capture').run(heading)
+    await getPage('guides/data-path').run(heading)
     await fixture.shell.runOrFail(repair)
   }
 
@@ -58,14 +58,17 @@ export async function runDocPagesScenario(t: TestContext, { hasGuides }: { hasGu
 
   if (hasGuides) {
     await t.test('services.md gives each Service the address and the node that it shows', async () => {
-      await getPage('guides/services').runUntil()
+      const page = getPage('guides/services')
+      // Turning ping on would restart all speakers, so this test leaves it out.
+      page.take('Answer ping')
+      await page.runUntil()
       await runChecks('After services.md')
     })
 
     await t.test(
       'traffic-policy.md keeps a Service reachable with the policy Local, which announces from the node of its Pod',
       async () => {
-        await getPage('guides/traffic-policy').runUntil()
+        await getPage('guides/traffic-policy').runUntil('Delay the shutdown of the Pods')
         await runChecks('After traffic-policy.md')
       },
     )
@@ -84,10 +87,10 @@ export async function runDocPagesScenario(t: TestContext, { hasGuides }: { hasGu
       await runChecks('After ipv6.md')
     })
 
-    await t.test('packet-capture.md shows the ARP and NDP packets of healthy and broken addresses', async () => {
+    await t.test('data-path.md shows the ARP and NDP packets of healthy and broken addresses', async () => {
       const { shell } = fixture
-      const page = getPage('guides/packet-capture')
-      await page.runUntil('Nobody answers')
+      const page = getPage('guides/data-path')
+      await page.run('Check ARP')
       await runWithFault(
         'Nobody answers',
         `kubectl patch service web -p '{"spec":{"selector":{"app":"none"}}}'`,
@@ -103,11 +106,16 @@ export async function runDocPagesScenario(t: TestContext, { hasGuides }: { hasGu
       await shell.runOrFail('kubectl metallb undrain node-3')
     })
 
-    await t.test('packet-capture.md shows a connection in a capture from the debug image', async () => {
-      const page = getPage('guides/packet-capture')
+    await t.test('data-path.md shows a connection in a capture from the debug image', async () => {
+      const page = getPage('guides/data-path')
       await page.run('Capture on a node')
       await fixture.shell.repeatDuring(REQUEST, () => page.run('Follow a connection'))
-      await page.runUntil()
+      await page.run('Finish the capture')
+      assert.deepEqual(
+        page.pendingHeadings,
+        ['Probe a Service now', 'NetworkPolicies'],
+        'a step of the capture did not run',
+      )
       await runChecks('Remove the objects of ipv6.md')
     })
   }

@@ -127,10 +127,10 @@ const SEARCHES: readonly Readonly<{ query: string; expected: string }>[] = [
   { query: 'client ip', expected: '/guides/traffic-policy.html#preserve-the-client-ip-source-ip' },
   { query: 'argocd', expected: '/guides/gitops.html#argo-cd' },
   { query: 'argo cd', expected: '/guides/gitops.html#argo-cd' },
-  { query: 'install k3s', expected: '/guides/install-k3s.html#install-on-k3s-or-rke2' },
+  { query: 'install k3s', expected: '/guides/platform-setup.html#k3s-and-rke2' },
   { query: 'dsr', expected: '/guides/load-balancing.html#direct-server-return-dsr' },
   { query: 'failed calling webhook', expected: '/troubleshooting.html#failed-calling-webhook' },
-  { query: 'talos', expected: '/guides/install-talos.html#install-on-talos' },
+  { query: 'talos', expected: '/guides/platform-setup.html#talos' },
   { query: 'which node has the IP', expected: '/faq.html#which-node-has-the-ip' },
   { query: 'UDP', expected: '/faq.html#does-udp-work' },
   { query: 'PROXY protocol', expected: '/faq.html#does-it-support-the-proxy-protocol' },
@@ -216,7 +216,7 @@ test('on a phone, the menu opens a page, and neither pages nor wide tables scrol
       await page.getByRole('heading', { name, level: 1 }).waitFor()
       assert.equal(await countOverflowPx(page, 'html, table'), 0, name)
     }
-    for (const url of ['/concepts/comparison.html', '/dev/daemons.html']) {
+    for (const url of ['/concepts/comparison.html', '/dev/design/failover.html']) {
       await open(page, url)
       assert.equal(await countOverflowPx(page, 'html, table'), 0, url)
     }

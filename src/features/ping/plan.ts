@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Plans which addresses answer ping, and for which clients (docs/guides/ping.md). All nodes answer for an address that
- * any node announces, so that a failover needs no rule change and Pods on every node get a reply.
+ * Plans which addresses answer ping, and for which clients (docs/guides/services.md). All nodes answer for an address
+ * that any node announces, so that a failover needs no rule change and Pods on every node get a reply.
  */
 import type { Endpoint } from '../../model/service/endpoint-slice.ts'
 import type { SpeakerCachedService } from '../../model/service/service.ts'

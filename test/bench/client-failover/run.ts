@@ -13,7 +13,13 @@ import { exceedsThreshold, formatReport } from '../report.ts'
 import { BGP } from './bgp.ts'
 import { type BenchCluster, createBenchCluster, installChart } from './cluster.ts'
 import { formatTimeSeries } from './connections.ts'
-import { buildFigures, buildVariantFigures, formatComparison, formatComparisonCsv, type VariantResult } from './figures.ts'
+import {
+  buildFigures,
+  buildVariantFigures,
+  formatComparison,
+  formatComparisonCsv,
+  type VariantResult,
+} from './figures.ts'
 import { LAYER2 } from './layer2.ts'
 import type { BenchProtocol } from './protocol.ts'
 

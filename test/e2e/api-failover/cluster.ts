@@ -177,7 +177,7 @@ export class ControlPlaneNode {
   }
 
   #writeAuthenticationConfig(): string {
-    const page = readFileSync(join(import.meta.dirname, '../../../docs/concepts/control-plane-vip.md'), 'utf8')
+    const page = readFileSync(join(import.meta.dirname, '../../../docs/guides/control-plane-vip.md'), 'utf8')
     const file = this.resolveFile('authentication.yaml')
     writeFileSync(file, /^apiVersion: apiserver[^`]+/m.exec(page)?.[0] ?? '')
     return file

@@ -87,7 +87,7 @@ app.kubernetes.io/component: control-plane
 
 {{/* The Secret with the key. It is never that of the ordinary speakers, which every worker holds and which is rotated without these Pods. */}}
 {{- define "metallb.controlPlaneSecret" -}}
-{{- $advice := "Create a Secret for the VIP alone, with at least 16 random bytes in the entry secretkey, and name it there (docs/guides/control-plane-vip/k3s.md)" }}
+{{- $advice := "Create a Secret for the VIP alone, with at least 16 random bytes in the entry secretkey, and name it there (docs/guides/control-plane-vip.md#set-it-up-on-k3s)" }}
 {{- $name := required (print "controlPlane.secretName is missing. " $advice) .Values.controlPlane.secretName | toString }}
 {{- if eq $name (include "metallb.memberlistSecret" .) }}
 {{- fail (printf "controlPlane.secretName names the speakers' Secret %s, which every node can read. %s" $name $advice) }}

@@ -83,7 +83,7 @@ export class KubeVipWorkload {
       const message = 'cp_enable: the VIP of the API server is not imported, and goes down if you remove kube-vip'
       const advice = this.isEnabled('bgp_enable')
         ? 'metallb-ts cannot advertise it by BGP, so kube-vip must keep its sessions, and the BGPPeers for Services need other nodes or another sourceAddress'
-        : 'see docs/guides/control-plane-vip/migration.md'
+        : 'see docs/guides/migrate-control-plane-vip.md'
       translation.review(root, `${message}; ${advice}`)
     }
 

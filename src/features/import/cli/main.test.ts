@@ -225,7 +225,7 @@ const CASES: readonly ImportCase[] = [
     name: 'keeps the VIP of the API server out of the pools',
     input: [RANGE, kubeVip({ vip_arp: 'true', cp_enable: 'true', address: '10.1.0.10' }), service('web', '10.1.0.10')],
     specs: { 'IPAddressPool kube-vip-global': 'addresses: [10.1.0.11-10.1.0.20]' },
-    report: [/control-plane-vip\/migration.md/, /default\/web: 10.1.0.10 -> 10.1.0.11: 10.1.0.10 is the VIP/],
+    report: [/migrate-control-plane-vip\.md/, /default\/web: 10.1.0.10 -> 10.1.0.11: 10.1.0.10 is the VIP/],
     status: 1,
   },
   {

@@ -144,8 +144,8 @@ test("the dashboard's traffic panels show the Service that has traffic, by direc
   await assert.rejects(queryPeaks('Bytes by Service', 'no-such-name'), /no data/)
 })
 
-test('each query in the guide to traffic metrics has data', async () => {
-  const guide = readFileSync(join(import.meta.dirname, '../../../../docs/guides/traffic-metrics.md'), 'utf8')
+test('each query about traffic in the monitoring guide has data', async () => {
+  const guide = readFileSync(join(import.meta.dirname, '../../../../docs/guides/monitoring.md'), 'utf8')
   const queries = [...guide.matchAll(/^```text\n((?:sum|topk|8)[^`]*)```/gm)].map(([, query = '']) => query)
   assert.equal(queries.length, 2)
   for (const query of queries) assert.notDeepEqual(await prometheus.query(query, endS), [], query)
