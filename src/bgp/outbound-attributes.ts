@@ -80,6 +80,11 @@ export function buildOutboundAttributes(
   return { key: formatAttributesKey(attributes, nextHops, family), family, attributes, nextHops }
 }
 
+/** Reports whether a BGP session has negotiated an address family, and has a next hop for it. */
+export function canSendFamily(family: AddressFamily, egress: OutboundSessionParams): boolean {
+  return egress.codecOptions.families.has(family) && selectNextHops(family, egress).length > 0
+}
+
 /**
  * Builds the AS_PATH of a locally originated route (RFC 4271 §5.1.2): empty for iBGP, and the local AS number plus any
  * prepends for eBGP. With localASN the peer sees only that number and not myASN.

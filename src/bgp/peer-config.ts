@@ -3,6 +3,7 @@
 import type { BgpDialOptions as PeerDial } from '../net/bgp-sockets.ts'
 import type { SocketAddress } from '../net/socket-interfaces.ts'
 import type { BgpSessionConfig } from './capability-negotiation.ts'
+import type { AddressFamily } from './codec/message-types.ts'
 import type { NextHopAddresses } from './outbound-attributes.ts'
 import type { PeerRouteCounts } from './rib.ts'
 import type { BgpSessionStatus } from './session-status.ts'
@@ -63,6 +64,8 @@ export type BgpPeerStatus = Readonly<{
   dialBlocker: BgpNotDialingReason | null
   session: BgpSessionStatus
   routes: PeerRouteCounts
+  /** Whether the session can send routes, for each configured address family. Absent unless it is established. */
+  canSend?: Partial<Record<AddressFamily, boolean>>
   /** Number of prefixes in UPDATEs received since the session came up. Received routes are never used. */
   received: Readonly<{ announced: number; withdrawn: number }>
 }>

@@ -185,12 +185,16 @@ export class BgpPeerRunner {
 
   getStatus(): BgpPeerStatus {
     const { name } = this
+    const { families } = this.#peerConfig.config
+    const canSend = Object.fromEntries(families.map((family) => [family, this.#deps.rib.canSend(this.key, family)]))
+
     return {
       name,
       to: this.#dial?.to ?? null,
       dialBlocker: this.#peerConfig.transport.dialBlocker,
       session: this.#session.getStatus(),
       routes: this.#deps.rib.getCounts(this.key),
+      ...(this.#established && { canSend }),
       received: { ...this.#received },
     }
   }

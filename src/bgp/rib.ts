@@ -11,7 +11,12 @@ import { encodeBgpMessage } from './codec/codec.ts'
 import type { AddressFamily, CodecOptions } from './codec/message-types.ts'
 import { packAnnouncements, packWithdrawals } from './codec/update-encode.ts'
 import { getMergedPath, type OriginatedPrefix, OriginatedRouteTable, type PeerRoute } from './originated-routes.ts'
-import type { OutboundAttributes, OutboundSessionParams, RouteSuppressionReason } from './outbound-attributes.ts'
+import {
+  canSendFamily,
+  type OutboundAttributes,
+  type OutboundSessionParams,
+  type RouteSuppressionReason,
+} from './outbound-attributes.ts'
 import { getBgpPeerNameOfSession } from './peer-rename-tracker.ts'
 
 /** A route with the attributes that were advertised to a BGP peer. */
@@ -149,6 +154,12 @@ export class Rib {
 
     const pending = out.isAllDirty ? this.#originated.size : out.dirtyCount
     return { sent: out.sent.size, pending, attributeSets: out.attributeSets }
+  }
+
+  /** Reports whether the peer's session is established, and can carry routes of the address family. */
+  canSend(peer: string, family: AddressFamily): boolean {
+    const adjRibOut = this.#adjRibsOut.get(peer)
+    return adjRibOut !== undefined && canSendFamily(family, adjRibOut.egress)
   }
 
   /** Yields the routes that are currently advertised to the peer. */

@@ -14,7 +14,6 @@ import {
 import type { Node } from '../model/node/node.ts'
 import type { Endpoint } from '../model/service/endpoint-slice.ts'
 import { planBgp } from './bgp.ts'
-import { PlanDependencyIndex } from './dependency-index.ts'
 import { planL2 } from './l2.ts'
 import { MAX_SPEAKERS_FOR_FULL_ELECTION } from './plan-node-dependencies.ts'
 import type { ClusterState } from './planner-input.ts'
@@ -124,11 +123,4 @@ test('planL2 and planBgp say that a node has just booted', () => {
     'notOwner: node b answers for 10.0.0.1, and a has just booted',
     'bootDelay: node a has just booted, and other nodes announce default/web',
   ])
-})
-
-test('PlanDependencyIndex replans all Services of a waiting node when another node loses its BGP sessions', () => {
-  const before = buildCluster({})
-  const now = { ...before, noBgpSession: new Set(['b']) }
-
-  assert.equal(new PlanDependencyIndex('a').findAffected(new Set(), before, now), null)
 })

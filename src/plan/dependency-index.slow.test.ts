@@ -19,6 +19,7 @@ import {
 import { buildMembershipView } from '../../test/framework/builders/speaker/membership-view-fixture.ts'
 import { planConnectionForwarding } from '../features/forwarding/plan.ts'
 import { assignProbeTargets } from '../features/l2-probe/plan.ts'
+import { parseIp } from '../net/ip.ts'
 import { parseCidr } from '../net/prefix.ts'
 import { HealthCheckAggregator } from '../speaker/membership/health-check-aggregator.ts'
 import { diffMembershipViews, type LiveMember, LiveMemberMetadataIndex } from '../speaker/membership/member-view.ts'
@@ -29,6 +30,7 @@ import { planBgp } from './bgp.ts'
 import { PlanDependencyIndex } from './dependency-index.ts'
 import { isBgpStatusReporter } from './elect-bgp-status-writer.ts'
 import { planL2 } from './l2.ts'
+import { computeSessionId } from './last-routes.ts'
 import { OnLinkNodeSet } from './on-link-nodes.ts'
 import type { ClusterState, PlanContext } from './planner-input.ts'
 
@@ -133,6 +135,11 @@ function createIncrementalPlanner(
 type MemberState = Partial<SpeakerMetadata> | 'dead' | 'metallb'
 
 const withHealthCheck = (state: 'passing' | 'failing') => ({ healthChecks: new Map([['8080/', state]] as const) })
+const withSession = (peer: string) => ({ liveBgpSessions: new Set([computeSessionId(peer, 'ipv4')]) })
+const buildTwoPeers = (names: readonly string[]) => [
+  buildPeer('router', names),
+  buildPeer('second', names, { address: parseIp('192.168.1.2') ?? null }),
+]
 const withFailback = (epoch: number, holdDown: boolean) => ({ failback: { epoch, holdDown } })
 
 /**
@@ -143,6 +150,13 @@ const STATE_GROUPS: readonly (readonly [Partial<SpeakerMetadata>, ...MemberState
   [{}, {}, 'dead', { announces: false }],
   [{ l2Disabled: true }, {}, {}, 'dead', { networks: [] }, { missingInterfaces: new Set(['eth1']) }],
   [{ l2Disabled: true }, { drained: true }, { drained: true }, { noBgpSession: true }, {}, 'dead'],
+  [
+    withSession('router'),
+    { bootDelayEndMs: 1 },
+    { bootDelayEndMs: 1, ...withSession('router') },
+    withSession('second'),
+    {},
+  ],
   [{ l2Disabled: true }, { drained: true }, {}, 'metallb', 'metallb', 'dead'],
   [
     { l2Disabled: true, ...withFailback(9, false) },
@@ -194,7 +208,7 @@ for (const [name, query] of Object.entries(QUERIES)) {
     for (const group of STATE_GROUPS) {
       const property = fc.property(fc.noBias(generateHistories(names, varyingNodes, group)), (history) => {
         const { first, steps, preferred, selected, isRouted } = history
-        const routed = { bgp: [buildBgpAdvertisement(selected)], peers: [buildPeer('router', names)] }
+        const routed = { bgp: [buildBgpAdvertisement(selected)], peers: buildTwoPeers(names) }
         const l2 = [
           buildL2Advertisement(selected, { scores: new Map(preferred.map((one) => [one, 1])), interfaces: ['eth1'] }),
         ]
@@ -250,3 +264,33 @@ test('a node that is being deleted advertises its routes again when the only oth
     assert.deepEqual(applyMembers(members).results, [noBgpSession])
   }
 })
+
+const FLAP_CASES = [
+  { name: 'a healthy node', self: {}, others: {}, maxReplanned: 0 },
+  { name: 'a waiting node', self: { bootDelayEndMs: 1 }, others: {}, maxReplanned: 10 },
+  {
+    name: 'a waiting node, while the second router is down',
+    self: { bootDelayEndMs: 1, ...withSession('router') },
+    others: withSession('router'),
+    maxReplanned: 10,
+  },
+]
+for (const { name, self, others, maxReplanned } of FLAP_CASES) {
+  test(`a session that flaps on one of 200 speakers replans at most ${maxReplanned} of 150 Services on ${name}`, () => {
+    const names = buildNodeNames(200)
+    const services = buildServices(names, 300).filter(({ endpoints }) => endpoints.length === 1)
+    const applyMembers = createIncrementalPlanner(QUERIES['bgp'] ?? assert.fail(), services, {
+      nodes: names.map((one) => buildNode(one)),
+      bgp: [buildBgpAdvertisement(names)],
+      peers: buildTwoPeers(names),
+    })
+    const states = new Map<string, MemberState>(names.map((one) => [one, one === 'n0' ? self : others]))
+    applyMembers(buildMembers(states))
+
+    for (const state of [{ noBgpSession: true }, withSession('router'), others]) {
+      states.set('n1', state)
+      const { replanned } = applyMembers(buildMembers(states))
+      assert.ok(replanned <= maxReplanned, `${replanned} Services were replanned`)
+    }
+  })
+}

@@ -7,7 +7,8 @@
 import { hash } from 'node:crypto'
 import type { Endpoint } from '../model/service/endpoint-slice.ts'
 import type { SpeakerCachedService } from '../model/service/service.ts'
-import { findNodesThatMayPeerWith, planBgp } from './bgp.ts'
+import { planBgp } from './bgp.ts'
+import { findNodesThatMayPeerWith } from './last-routes.ts'
 import { sampleMatchingNodes } from './plan-node-dependencies.ts'
 import type { ClusterState, PlanContext } from './planner-input.ts'
 
@@ -25,7 +26,7 @@ export function isBgpStatusReporter(
   const hasLowerHash = createPrecedesPredicate(node, service.key)
   const isPrecedingAnnouncer = (other: string) =>
     hasLowerHash(other) &&
-    getPeerCoverage(service, endpoints, { clusterState: nonDraining, node: other, dependsOn }) !== 'none'
+    getPeerCoverage(service, endpoints, { ...context, clusterState: nonDraining, node: other }) !== 'none'
 
   // One announcing node with a lower hash is enough to rule out the local node.
   const candidates = findCandidates(service, endpoints, clusterState)
@@ -44,9 +45,9 @@ function createPrecedesPredicate(node: string, key: string): (other: string) => 
 }
 
 /**
- * Returns another node that definitely sends the Service's BGP routes to a router, or null if none is known. Nodes
- * gossip whether they have a BGP session, but not with which peer. A node therefore qualifies only if it announces the
- * Service to all of its peers.
+ * Returns another node that definitely sends the Service's BGP routes to a router, or null if none is known. Not
+ * every speaker gossips which of its sessions are up. A node therefore qualifies only if it announces the Service to
+ * all of its peers.
  */
 export function findOtherBgpAnnouncer(
   service: SpeakerCachedService,
@@ -89,7 +90,8 @@ function getPeerCoverage(
 ): PeerCoverage {
   const { clusterState, node } = context
   const plan = planBgp(service, endpoints, context)
-  if (!plan.announce) return 'none'
+  // A node that keeps only some last routes leaves the reports to the better nodes.
+  if (!plan.announce || plan.lastRoutes) return 'none'
 
   const names = new Set(plan.routes.map(({ peer }) => peer))
   const peers = clusterState.model.peers.filter((peer) => findNodesThatMayPeerWith(peer, clusterState.model).has(node))

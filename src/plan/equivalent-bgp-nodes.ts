@@ -3,6 +3,7 @@
  * Groups nodes that have equal BGP plans, so that a cluster-wide plan needs to be computed for only one node per group.
  */
 import { findLastResortReason } from './last-resort.ts'
+import { findNodesThatMayPeerWith } from './last-routes.ts'
 import type { ClusterState } from './planner-input.ts'
 
 /**
@@ -13,6 +14,7 @@ export function groupEquivalentBgpNodes(clusterState: ClusterState): readonly (r
   const { model, speakers, drained } = clusterState
   const ads = [...model.bgpByPool.values()].flat()
   const selectedNodeSets = [...ads, ...model.peers].map(({ nodes }) => nodes)
+  const nodeSets = [...selectedNodeSets, ...model.peers.map((peer) => findNodesThatMayPeerWith(peer, model))]
 
   // Nodes with equal signatures form a group. A signature has one digit per flag and then the last-resort reason, such
   // as `00011controlPlane`.
@@ -22,7 +24,7 @@ export function groupEquivalentBgpNodes(clusterState: ClusterState): readonly (r
 
     const { networkUnavailable = false, excluded = false, leaving = null } = model.nodes.get(name) ?? {}
     const isLeaving = leaving !== null || drained?.has(name) === true
-    const flags = [networkUnavailable, excluded, isLeaving, ...selectedNodeSets.map((nodes) => nodes.has(name))]
+    const flags = [networkUnavailable, excluded, isLeaving, ...nodeSets.map((nodes) => nodes.has(name))]
     return flags.map(Number).join('') + findLastResortReason(name, clusterState)
   }
 

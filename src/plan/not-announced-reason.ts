@@ -15,6 +15,7 @@ import { type BgpPlan, buildNoEndpointsResult, planBgp } from './bgp.ts'
 import { resolveAssignedAddresses } from './eligibility.ts'
 import { buildServedByOtherClusterResult, resolveFleetRoute } from './fleet-routes.ts'
 import { type L2Plan, planL2, planL2ForAllNodes } from './l2.ts'
+import { indexLiveSessions } from './last-routes.ts'
 import { DEPENDS_ON_ALL_NODES, sampleMatchingNodes } from './plan-node-dependencies.ts'
 import type { ClusterState, PlanContext, PlanDependency } from './planner-input.ts'
 import { formatService, type SkippedPlan, type SkipReason } from './skip-reason.ts'
@@ -100,9 +101,10 @@ export function checkSessionsEstablished(
   if (planL2ForAllNodes(service, endpoints, clusterState).announcer) return null
 
   const downByNode = Map.groupBy(sessionsDown, ({ node }) => node)
+  const withSessions = { ...clusterState, liveBgpSessions: indexLiveSessions(sessionsDown, clusterState.model) }
   const neededButDown = new Set<DownBgpSession>()
   for (const node of clusterState.speakers) {
-    const plan = planBgp(service, endpoints, { clusterState, node })
+    const plan = planBgp(service, endpoints, { clusterState: withSessions, node })
     if (!plan.announce) continue
 
     for (const { peer } of plan.routes) {

@@ -89,14 +89,25 @@ export function findBalancingTargets(
   if (!assigned.ok) return new Set()
 
   // Failback and the boot delay only postpone announcing, so they are ignored. `draining` is ignored because it is
-  // about this speaker, whereas all nodes must find the same targets.
-  const clusterState = { ...state, failback: undefined, bootDelays: undefined, draining: false }
+  // about this speaker, whereas all nodes must find the same targets. Nor do single BGP sessions change the targets.
+  const clusterState = {
+    ...state,
+    failback: undefined,
+    bootDelays: undefined,
+    liveBgpSessions: undefined,
+    draining: false,
+  }
   const { model, speakers, drained, noBgpSession } = clusterState
   const { l2, bgp } = findServiceAdvertisements(service, assigned.pool.name, clusterState)
   const input = buildEligibilityInput(service, endpoints, { clusterState, ads: l2, assigned })
 
-  const hasRoute = (node: string) =>
-    speakers.has(node) && !noBgpSession?.has(node) && planBgp(service, endpoints, { clusterState, node }).announce
+  const hasRoute = (node: string) => {
+    if (!speakers.has(node) || noBgpSession?.has(node)) return false
+
+    // A node that keeps only some last routes is worse than others, so its Pods get no share.
+    const plan = planBgp(service, endpoints, { clusterState, node })
+    return plan.announce && !plan.lastRoutes
+  }
   const routed = bgp.length > 0 ? [...(input.serving ?? [])].filter(hasRoute) : []
 
   const isStaying = (node: string) => !drained?.has(node) && !model.nodes.get(node)?.leaving

@@ -50,6 +50,11 @@ const VECTORS: Readonly<{ name: string; fields: Partial<SpeakerMetadata>; hex: s
     fields: { bootDelayEndMs: 0x01a2_b3c4_d5e6 },
     hex: '4d6201 01 0001 00 03 0002 0000 1d 0006 01a2b3c4d5e6',
   },
+  {
+    name: 'live BGP sessions',
+    fields: { liveBgpSessions: new Set([1, 0xffee_ddcc]) },
+    hex: '4d6201 01 0001 00 03 0002 0000 1e 0008 00000001 ffeeddcc',
+  },
   { name: 'a version', fields: { version: '0.2.0' }, hex: '4d6201 01 0001 00 02 0005 302e322e30 03 0002 0000' },
   { name: 'a BFD port', fields: { bfdPort: 7947 }, hex: '4d6201 01 0001 00 03 0002 1f0b' },
   {
@@ -127,6 +132,15 @@ test('decodeSpeakerMetadata clears the host bits of a network, and stops at an i
     const bytes = Uint8Array.of(...decodeHex('4d6201 01 0001 00 0b 00'), value.length, ...value)
     assert.deepEqual(decodeSpeakerMetadata(bytes)?.networks, parseNetworks('10.128.0.0/9'))
   }
+})
+
+test('speaker metadata keeps the first 32 of 200 live BGP sessions, even if the interfaces fill the rest', () => {
+  const ids = Array.from({ length: 200 }, (_, index) => index)
+  const missingInterfaces = new Set(ids.map((id) => `eth${id}`))
+
+  const bytes = encodeSpeakerMetadata({ ...EMPTY_METADATA, missingInterfaces, liveBgpSessions: new Set(ids) })
+
+  assert.deepEqual(decodeSpeakerMetadata(bytes)?.liveBgpSessions, new Set(ids.slice(0, 32)))
 })
 
 test('speaker metadata encodes and decodes at most 16 IPv4 /24 networks', () => {
