@@ -7,6 +7,7 @@ import '../../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { after, before, test } from 'node:test'
+import { isDeepStrictEqual } from 'node:util'
 import { getNestedList } from '../../../src/lib/unstructured.ts'
 import type { Manifest } from '../../framework/apiserver/api-client.ts'
 import { applyManifests } from '../../framework/apiserver/apply-manifests.ts'
@@ -149,4 +150,15 @@ test('a speaker with --l2-probes=false reports no probed network, so the control
   await fixture.startSpeaker('node-1', ['--l2-probes=false'])
   await waitForStatus('node-1', 'probedNetworks', (networks) => networks.length === 0)
   await waitForStatus('node-1', 'interfaceAddresses', (addresses) => addresses.length > 0)
+})
+
+test('a speaker reports the networks of its interfaces when it gets a second card', async () => {
+  runIp('-n', 'node-2', 'link', 'add', 'eth1', 'up', 'type', 'veth', 'peer', 'name', 'provider')
+  addAddress('node-2', '203.0.113.12/24', 'eth1')
+
+  const expected = [
+    { name: 'eth0', networks: ['192.168.1.0/24', '2001:db8::/64'] },
+    { name: 'eth1', networks: ['203.0.113.0/24'] },
+  ]
+  await waitForStatus('node-2', 'layer2Interfaces', (interfaces) => isDeepStrictEqual(interfaces, expected))
 })
