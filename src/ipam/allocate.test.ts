@@ -267,20 +267,6 @@ const SUCCESS_CASES: Readonly<{
     expectedPool: 'four',
     ips: ['198.51.100.0'],
   },
-  {
-    name: 'a requested address from a pool whose serviceAllocation selects nothing',
-    fixture: { pools: [buildPool('a', '192.0.2.0/24', withServiceAllocation({}))] },
-    fields: requestIps('192.0.2.7'),
-    expectedPool: 'a',
-    ips: ['192.0.2.7'],
-  },
-  {
-    name: 'from a requested pool whose serviceAllocation selects nothing',
-    fixture: { pools: [buildPool('a', '192.0.2.0/24', withServiceAllocation({}))] },
-    fields: requestPool('a'),
-    expectedPool: 'a',
-    ips: ['192.0.2.0'],
-  },
   // IP families
   {
     name: 'an IPv6 address to an IPv6 Service',
@@ -624,7 +610,7 @@ const FAILURE_CASES: Readonly<{
   },
   {
     name: 'a pool whose serviceAllocation selects nothing',
-    fixture: { pools: [buildPool('a', '192.0.2.0/24', withServiceAllocation({}))] },
+    fixture: { pools: [buildPool('a', '192.0.2.0/24', withServiceAllocation({ namespaces: [] }))] },
     fields: {},
     code: 'noAvailablePool',
     message:

@@ -55,6 +55,7 @@ const withAnnotations = (fields: Partial<Service>, annotations: Record<string, s
 const a = buildPool('a', '192.0.2.0/30')
 const b = buildPool('b', '198.51.100.0/30')
 const both = buildPool('both', '192.0.2.0/30 2001:db8::/126')
+const closed = buildPool('closed', '192.0.2.0/30 2001:db8::/126', withServiceAllocation({ namespaces: [] }))
 const v4only = withAllocation('a', '192.0.2.2')
 const v4 = withAllocation('both', '192.0.2.2')
 /** Returns the fields of a Service that has 192.0.2.2 and whose GlobalService requests another address. */
@@ -376,6 +377,13 @@ const RULE_CASES: Readonly<{
     expected: { allocation: 'a 192.0.2.2', error: 'addressInNoPool', events: ['LoadBalancerFailed'] },
   },
   {
+    name: '10: keeps the address of a GlobalService when the Service requests another pool',
+    pools: [a, b],
+    fields: withAnnotations(withFleetAddress('192.0.2.2'), { 'address-pool': 'b' }),
+    others: [],
+    expected: { allocation: 'a 192.0.2.2', error: 'poolMismatch', events: ['LoadBalancerFailed'] },
+  },
+  {
     name: '10: keeps the address and waits when the GlobalService address is in use',
     pools: [a],
     fields: withFleetAddress('192.0.2.0'),
@@ -444,6 +452,44 @@ const RULE_CASES: Readonly<{
     fields: { ...IPV6_ONLY, ...withIngressIps('2001:DB8:0::2') },
     others: [],
     expected: { allocation: 'both 2001:db8::2' },
+  },
+  {
+    name: '8: keeps an address of a pool whose namespaceSelectors match nothing',
+    pools: [closed],
+    fields: withAllocation('closed', '192.0.2.2'),
+    others: [],
+    expected: { allocation: 'closed 192.0.2.2' },
+  },
+  {
+    name: '12: adds no second address from a pool whose namespaceSelectors match nothing',
+    pools: [closed],
+    fields: { ...withAllocation('closed', '192.0.2.2'), ...PREFER_DUAL_STACK },
+    others: [],
+    expected: { allocation: 'closed 192.0.2.2', events: ['AdditionalAssignFailed'] },
+  },
+  {
+    name: '13: passes over a pool whose namespaceSelectors match nothing, although its serviceSelectors match',
+    pools: [
+      b,
+      { ...closed, ...withServiceAllocation({ namespaces: [], selectors: [buildLabelSelector('tier', 'web')] }) },
+    ],
+    fields: { labels: { tier: 'web' } },
+    others: [],
+    expected: { allocation: 'b 198.51.100.0', events: ['IPAllocated'] },
+  },
+  {
+    name: '13: refuses a request for a pool whose namespaceSelectors match nothing',
+    pools: [closed],
+    fields: withMetallbAnnotations({ 'address-pool': 'closed' }),
+    others: [],
+    expected: { error: 'poolNotForService', events: ['AllocationFailed'] },
+  },
+  {
+    name: '13: refuses a request for an address of a pool whose namespaceSelectors match nothing',
+    pools: [closed],
+    fields: { loadBalancerIp: '192.0.2.2' },
+    others: [],
+    expected: { error: 'poolNotForService', events: ['AllocationFailed'] },
   },
 ]
 for (const { name, pools, fields, others, expected } of RULE_CASES) {

@@ -9,7 +9,6 @@ import {
 } from '../../../test/framework/builders/model/kube-objects.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
 import { formatIp } from '../../net/ip.ts'
-import { MATCH_ALL_SELECTOR } from '../label-selector.ts'
 
 const lan = ['192.0.2.0/28']
 const buildSelector = (key: string, ...values: string[]) => ({ matchExpressions: [{ key, operator: 'In', values }] })
@@ -191,7 +190,7 @@ test('loadConfig keeps address blocks in spec order and masks host bits', () => 
 const ALLOCATIONS: readonly Readonly<{
   name: string
   serviceAllocation: object
-  namespaces: readonly string[]
+  namespaces: readonly string[] | null
   serviceSelectors: readonly object[]
 }>[] = [
   {
@@ -227,13 +226,13 @@ const ALLOCATIONS: readonly Readonly<{
   {
     name: 'no conditions select every Service',
     serviceAllocation: { priority: 7 },
-    namespaces: [],
-    serviceSelectors: [MATCH_ALL_SELECTOR],
+    namespaces: null,
+    serviceSelectors: [],
   },
   {
     name: 'service selectors are preserved',
     serviceAllocation: { serviceSelectors: [{ matchLabels: { a: 'b' } }] },
-    namespaces: [],
+    namespaces: null,
     serviceSelectors: [{ requirements: [{ key: 'a', operator: 'In', values: ['b'] }] }],
   },
 ]
@@ -246,7 +245,7 @@ for (const { name, serviceAllocation, namespaces, serviceSelectors } of ALLOCATI
     ]
     const allocation = loadTestConfig(...buildPinnedPool(serviceAllocation), ...namespaceObjects).model?.pools[0]
       ?.allocation
-    assert.deepEqual([...(allocation?.namespaces ?? [])].toSorted(), namespaces)
+    assert.deepEqual(allocation?.namespaces, namespaces && new Set(namespaces))
     assert.deepEqual(allocation?.serviceSelectors, serviceSelectors)
   })
 }

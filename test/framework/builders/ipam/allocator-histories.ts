@@ -24,7 +24,7 @@ const PINS = [
   withServiceAllocation({ namespaces: ['red'] }),
   withServiceAllocation({ priority: 2, selectors: [buildLabelSelector('tier', 'web')] }),
   withServiceAllocation({ priority: 1, namespaces: ['red', 'blue'], selectors: [buildLabelSelector('tier', 'web')] }),
-  withServiceAllocation({}),
+  withServiceAllocation({ namespaces: [] }),
 ]
 const poolArbitrary = fc.record({
   addresses: fc.constantFrom(...ADDRESSES),

@@ -40,10 +40,10 @@ function parseDashRange(text: string): IpRange {
 }
 
 /** Returns the pool fields for a serviceAllocation with this priority, these namespaces and these selectors. */
-export function withServiceAllocation({ priority = 0, namespaces = [], selectors = [] }: ServiceAllocationFields): {
+export function withServiceAllocation({ priority = 0, namespaces, selectors = [] }: ServiceAllocationFields): {
   allocation: ServiceAllocation
 } {
-  return { allocation: { priority, namespaces: new Set(namespaces), serviceSelectors: selectors } }
+  return { allocation: { priority, namespaces: namespaces ? new Set(namespaces) : null, serviceSelectors: selectors } }
 }
 
 type ServiceAllocationFields = Readonly<{
