@@ -4,7 +4,7 @@
 import { formatList } from '../model/message-format.ts'
 import type { Service } from '../model/service/service.ts'
 import { findSourceRestriction } from '../model/service/source-ranges.ts'
-import { IP_FAMILY_NAMES, parseIp } from '../net/ip.ts'
+import { IP_FAMILY_NAMES, type IpFamily, parseIp } from '../net/ip.ts'
 import { formatCidr } from '../net/prefix.ts'
 import { createFinding, type Finding } from './finding.ts'
 
@@ -20,20 +20,27 @@ export function describeSourceRestrictions(service: Service): readonly string[] 
   })
 }
 
-/**
- * Returns a warning for each address that is open because all source ranges are of the other IP family. If one range is
- * a /0, the Service is meant to be open.
- */
+/** Returns a warning for each address that is open because all source ranges are of the other IP family. */
 export function findUnrestrictedAddresses(service: Service): readonly Finding[] {
-  const { sourceRanges } = service
-  if (!sourceRanges || sourceRanges.some((range) => range.trim().endsWith('/0'))) return []
-
   return service.ingress.flatMap(({ ip }) => {
     const family = parseIp(ip)?.family
-    if (!family || findSourceRestriction(service, family)) return []
+    const cause = family && explainOpenFamily(service, family)
+    if (!cause) return []
 
-    const allClients = family === 'ipv4' ? '0.0.0.0/0' : '::/0'
-    const message = `The address ${ip} is open to all clients. The Service's spec.loadBalancerSourceRanges has no ${IP_FAMILY_NAMES[family]} range. Add one, or add ${allClients} if all clients should be able to connect.`
+    const message = `The address ${ip} is open to all clients. ${cause}`
     return createFinding('unrestrictedAddress', message, { concerns: [`Service ${service.key}`] })
   })
+}
+
+/**
+ * Returns the cause and its remedy if the Service has source ranges, but none of this IP family. Returns null otherwise,
+ * and also if one range is a /0, because the Service is then meant to be open.
+ */
+export function explainOpenFamily(service: Service, family: IpFamily): string | null {
+  const { sourceRanges } = service
+  if (!sourceRanges || sourceRanges.some((range) => range.trim().endsWith('/0'))) return null
+  if (findSourceRestriction(service, family)) return null
+
+  const allClients = family === 'ipv4' ? '0.0.0.0/0' : '::/0'
+  return `The Service's spec.loadBalancerSourceRanges has no ${IP_FAMILY_NAMES[family]} range. Add one, or add ${allClients} if all clients should be able to connect.`
 }

@@ -83,10 +83,14 @@ export function findSecondAddress(
     return found.ok && onlyRequestedIp ? completeWith(onlyRequestedIp) : found
   }
 
+  // A pool may let a Service keep its address although it would not give it a new one.
+  const keptPool = table.pool(kept.pool)
+  const exclusion = keptPool && checkServiceAllocation(keptPool, service)
+  if (exclusion) return createAllocateFailure(createPoolExcludesServiceError(kept.pool, exclusion))
+
   const second = chooseSecondAddress(table, request, { kept, family })
   if (second) return completeWith(second)
 
-  const keptPool = table.pool(kept.pool)
   return explainNoFreeAddress(table, { ...request, familySet: family }, keptPool ? [keptPool] : [])
 }
 

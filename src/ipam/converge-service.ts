@@ -12,7 +12,7 @@
  *    6 The status has no address: clear.
  *    7 An address has none of the IP families of the cluster IPs: release it.
  *    8 An address is no longer allowed: release it. Of two addresses in different pools, the first stays.
- *    9 Another pool is requested: clear.
+ *    9 Another pool is requested: clear, unless a GlobalService or a reservation chooses the address.
  *   10 The request is invalid: report it, and keep the addresses.
  *   11 Other addresses are requested: release the current addresses that are not requested.
  *   12 A dual-stack Service has one address: add one of the other family from the same pool. If there is none, keep the
@@ -190,9 +190,9 @@ function addSecondAddress(
 
   const { error, waitsFor } = found
   const describeFailure = (reason: string) => `Failed to assign an additional IP for ${key}: ${reason}`
-  if (!prefersDualStack(request)) {
-    return { events: [createErrorEvent('AdditionalAssignFailed', error, describeFailure)], error, waitsFor }
-  }
+  const events = [createErrorEvent('AdditionalAssignFailed', error, describeFailure)]
+  if (!prefersDualStack(request)) return { events, error, waitsFor }
+  if (error.code === 'poolNotForService') return { events, error: null, waitsFor }
 
   // PreferDualStack accepts one address, so this is no error. The event is a warning only if the Service had two
   // addresses.

@@ -31,9 +31,11 @@ import { CLI_FEATURES } from '../features.ts'
 import { compareByPosition } from '../load-manifests.ts'
 import { findUnrenderedTemplateKinds, mayReferToUnrenderedTemplate } from '../unrendered-templates.ts'
 import { checkAddressConflicts, withKnownAddresses } from './address-conflicts.ts'
+import { checkClosedPools } from './closed-pools.ts'
 import { checkDeprecations } from './deprecations.ts'
 import { checkEmbeddedAnnotations } from './embedded-annotations.ts'
 import { listMissingFacts, resolveIpFamilies } from './missing-facts.ts'
+import { checkSourceRanges } from './source-ranges.ts'
 import { checkAddressRequests } from './unsatisfiable-address-requests.ts'
 
 const RULES: readonly LintRule[] = [
@@ -45,6 +47,8 @@ const RULES: readonly LintRule[] = [
   ...CLI_FEATURES.flatMap(({ lintRule }) => lintRule ?? []),
   checkAddressRequests,
   checkAddressConflicts,
+  checkClosedPools,
+  checkSourceRanges,
 ]
 
 /** Maximum number of problems listed with the same code for one object, or for a file without objects. */

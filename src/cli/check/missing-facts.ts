@@ -42,7 +42,10 @@ export function resolveIpFamilies(
 }
 
 /** Returns the families of --service-network, or else of the default ServiceCIDR. The primary family is the first. */
-function findClusterFamilies({ objects }: LintContext, flagNetworks: readonly ClusterNetwork[]): readonly IpFamily[] {
+export function findClusterFamilies(
+  { objects }: LintContext,
+  flagNetworks: readonly ClusterNetwork[],
+): readonly IpFamily[] {
   const fromFlags = flagNetworks.filter(({ use }) => use === 'Service').map(({ range }) => range.family)
   if (fromFlags.length > 0) return [...new Set(fromFlags)]
 

@@ -1,0 +1,31 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Checks for Services that hold an address of a pool whose namespaceSelectors match no Namespace. */
+
+import { buildLintWarning, type LintContext, listMetallbObjects } from '../../diagnostics/lint/lint-context.ts'
+import { AllocationTable } from '../../ipam/allocation-table.ts'
+import type { Problem } from '../../lib/config-problem.ts'
+import { parseIp } from '../../net/ip.ts'
+import { listNamespacesWithUnknownLabels } from '../api-server-defaults.ts'
+
+const FIELD = 'spec.serviceAllocation.namespaceSelectors'
+
+/**
+ * Yields a warning for each such Service. The warning is about the pool, so that `check --cluster` reports it even if
+ * the files do not contain the Service.
+ */
+export function* checkClosedPools(context: LintContext): Generator<Problem> {
+  const table = new AllocationTable(context.draft.model.pools)
+  const objectsByName = new Map(listMetallbObjects(context, 'IPAddressPool').map((pool) => [pool.metadata.name, pool]))
+  const unknownNamespaces = listNamespacesWithUnknownLabels(context.objects)
+
+  for (const { key, namespace, ingress } of context.services) {
+    const address = ingress[0]?.ip ?? ''
+    const ip = parseIp(address)
+    const pool = ip && table.findPool(ip)
+    if (pool?.allocation?.namespaces?.size !== 0 || unknownNamespaces.has(namespace)) continue
+
+    const object = objectsByName.get(pool.name)
+    const message = `These selectors match no Namespace, but Service ${key} has ${address} from this pool. It keeps that address for now, but would not get it again if it were recreated. Label the Namespace ${namespace}, or correct the selectors.`
+    if (object) yield buildLintWarning(object, { field: FIELD, code: 'poolNotForService', message })
+  }
+}

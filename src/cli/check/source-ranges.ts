@@ -1,0 +1,30 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Checks for dual-stack Services whose source ranges leave one IP family open to all clients. */
+
+import { buildLintWarning, type LintContext } from '../../diagnostics/lint/lint-context.ts'
+import { explainOpenFamily } from '../../diagnostics/source-restrictions.ts'
+import type { Problem } from '../../lib/config-problem.ts'
+import { buildObjectKey, getObjectKey } from '../../lib/kube-object.ts'
+import { IP_FAMILY_NAMES } from '../../net/ip.ts'
+import { listPossibleFamilies } from '../api-server-defaults.ts'
+import { findClusterFamilies } from './missing-facts.ts'
+
+/** Yields a warning for each such Service. One that prefers dual stack counts unless its cluster has a single family. */
+export function* checkSourceRanges(context: LintContext): Generator<Problem> {
+  const objects = new Map(context.objects.map((object) => [getObjectKey(object), object]))
+  const clusterFamilies = findClusterFamilies(context, context.networks)
+
+  for (const service of context.services) {
+    const object = objects.get(buildObjectKey('Service', service.namespace, service.name))
+    if (!object || !service.sourceRanges) continue
+
+    const dualStack = listPossibleFamilies(service, object, clusterFamilies).find(({ length }) => length === 2)
+    for (const family of dualStack ?? []) {
+      const cause = explainOpenFamily(service, family)
+      if (!cause) continue
+
+      const message = `With dual stack, the ${IP_FAMILY_NAMES[family]} address is open to all clients. ${cause}`
+      yield buildLintWarning(object, { field: 'spec.loadBalancerSourceRanges', code: 'unrestrictedAddress', message })
+    }
+  }
+}
