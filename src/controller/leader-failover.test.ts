@@ -101,6 +101,32 @@ test('Controller keeps an address written late by a paused leader and gives the 
   assert.ok(api.outdatedWrites.length > 0)
 })
 
+test('Controller knows every stored address when its term begins, even if its watch lags behind', async () => {
+  const api = new MemoryApiServer({ versioned: true })
+  api.apply(POOL)
+  let lagTicks = 0
+  const one = new SimControllerReplica(api, noDelay)
+  const two = new SimControllerReplica(api, { create: createController, delay: () => lagTicks })
+  await one.controller.start()
+  await two.controller.start()
+
+  // The standby misses the Service z, to which the leader gives the first address.
+  lagTicks = 1000
+  await one.lead()
+  api.apply(buildService('z'))
+  await waitTicks(20)
+  await one.controller.stop()
+  assert.equal(getIp(api, 'z'), '192.0.2.10')
+
+  await two.lead()
+
+  assert.deepEqual(
+    [...two.controller.view.services.values()].map(({ service }) => service.key),
+    ['default/z'],
+  )
+  await two.controller.stop()
+})
+
 test('Controller adopts a free address that another writer assigned while its write was in flight', async () => {
   const { api, one } = await createFixture()
   await one.lead()

@@ -96,7 +96,7 @@ const UPDATE_CASES: Readonly<{
   },
   {
     name: 'is true if the ingress also contains a hostname',
-    current: { ...WITH_ADDRESS, hasHostnameIngress: true },
+    current: { ...WITH_ADDRESS, hasUnusableIngress: true },
     desired: WITH_ADDRESS,
     expected: true,
   },
@@ -125,7 +125,12 @@ const PARSE_CASES: Readonly<{ name: string; object: KubeObject; expected: Servic
   {
     name: 'skips and flags a hostname entry next to an address',
     object: buildService({ loadBalancer: { ingress: [{ hostname: 'x' }, { ip: '192.0.2.1' }] } }),
-    expected: { ...NONE, ips: ['192.0.2.1'], hasHostnameIngress: true },
+    expected: { ...NONE, ips: ['192.0.2.1'], hasUnusableIngress: true },
+  },
+  {
+    name: 'flags an address with ipMode Proxy',
+    object: buildService({ loadBalancer: { ingress: [{ ip: '192.0.2.1', ipMode: 'Proxy' }] } }),
+    expected: { ...NONE, ips: ['192.0.2.1'], hasUnusableIngress: true },
   },
   {
     name: 'finds no address if the ingress has only hostnames',

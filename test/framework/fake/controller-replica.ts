@@ -76,8 +76,10 @@ export class SimControllerReplica {
         this.#listener = listener
         return client.start({ ...listener, onEvents: (events) => this.#deliver(events) })
       },
-      // A relist returns the state as of the time of the request.
-      refresh: async () => this.#flush(),
+      // Only a relist returns the state as of the time of the request. A resumed watch may still lag behind.
+      refresh: async ({ relist } = {}) => {
+        if (relist) this.#flush()
+      },
     }
   }
 

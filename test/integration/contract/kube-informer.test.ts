@@ -481,6 +481,21 @@ const CASES: readonly Readonly<{ name: string; run: (fixture: InformerFixture) =
     },
   },
   {
+    name: 'informer refresh() with relist delivers the latest objects without relying on a watch',
+    run: async (fixture) => {
+      const source = await fixture.startSource()
+      await fixture.waitForWatch()
+      fixture.server.silenceWatches()
+      fixture.server.apply('a')
+      const requestsBefore = fixture.server.requests.length
+
+      await source.refresh({ relist: true })
+
+      assert.deepEqual(fixture.listKnownNames(), ['a'])
+      assert.equal(fixture.server.requests[requestsBefore], 'list')
+    },
+  },
+  {
     name: 'informer refresh() relists if its last resourceVersion has been compacted',
     run: async (fixture) => {
       fixture.server.apply('a')

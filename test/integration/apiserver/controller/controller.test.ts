@@ -5,6 +5,7 @@
 import assert from 'node:assert/strict'
 import { after, before, beforeEach, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { isDeepStrictEqual } from 'node:util'
 import type { Manifest } from '../../../framework/apiserver/api-client.ts'
 import { type ApiServer, startApiServer } from '../../../framework/apiserver/api-server.ts'
 import { applyCrds, applyManifests } from '../../../framework/apiserver/apply-manifests.ts'
@@ -28,6 +29,7 @@ import {
   startLeader,
   waitForAddress,
 } from './controller-fixture.ts'
+import { testRenumbering } from './renumbering-suite.ts'
 
 const METALLB = '/apis/metallb.io/v1beta1/namespaces/metallb-system'
 /** Longer than any deferred write. Pool counters are written once per second. */
@@ -114,6 +116,20 @@ test('the controller writes nothing after an irrelevant change to a Service', as
   await server.client.apply(buildService('web', {}, { labels: { team: 'x' } }))
   await sleep(QUIET_MS)
   assert.deepEqual(listControllerWrites(server, since), [])
+})
+
+test('the controller replaces ipMode Proxy, with which kube-proxy has no rules for the address', async () => {
+  await server.client.create(buildService('web'))
+  const ip = await waitForAddress(server, 'web')
+
+  await server.client.patchStatus(buildService('web'), { loadBalancer: { ingress: [{ ip, ipMode: 'Proxy' }] } })
+
+  await waitForObject(
+    server.client,
+    { path: SERVICES_PATH, name: 'web' },
+    (web) => isDeepStrictEqual(getNestedField(web, 'status', 'loadBalancer', 'ingress'), [{ ip, ipMode: 'VIP' }]),
+    'web has its address with ipMode VIP',
+  )
 })
 
 test('the controller reports poolExhausted on a pending Service and assigns it the address of a deleted Service', async () => {
@@ -235,3 +251,5 @@ test('the controller records an event and logs a warning for a Service when no p
   const line = controller?.lines.find(({ msg }) => msg.includes('No IPAddressPool is configured'))
   assert.deepEqual([line?.['level'], line?.['service']], ['warn', 'default/web'])
 })
+
+testRenumbering(() => server)
