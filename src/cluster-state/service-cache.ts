@@ -252,7 +252,7 @@ function isSuperseded(entry: CachedService, now: ServiceStatusFields): boolean {
 
 /** Returns whether another writer has replaced or removed the addresses that this controller wrote or is writing. */
 function isReplaced(entry: CachedService, now: ServiceStatusFields): boolean {
-  if (entry.isWritten && now.hasHostnameIngress) return true
+  if (entry.isWritten && now.hasUnusableIngress) return true
   return (entry.isWritten || entry.pending !== null) && !isExpected(entry, now)
 }
 

@@ -9,7 +9,13 @@
 import { runInBackground } from '../lib/background-task.ts'
 import type { Clock, Timer } from '../lib/clock.ts'
 import type { Problem } from '../lib/config-problem.ts'
-import { getObjectKey, type ObjectSource, type ObjectWatchEvent, type ObjectWatchListener } from '../lib/kube-object.ts'
+import {
+  getObjectKey,
+  type ObjectSource,
+  type ObjectWatchEvent,
+  type ObjectWatchListener,
+  type RefreshOptions,
+} from '../lib/kube-object.ts'
 import type { Log } from '../lib/log.ts'
 import { type CrdPresenceChecker, isConfigCrdKind } from './crd-presence.ts'
 
@@ -68,8 +74,8 @@ export class ConfigDeletionGuard implements ObjectSource {
     return [...new Set(this.#suppressedDeletions.values().map(({ object }) => object.kind))]
   }
 
-  refresh(): Promise<void> {
-    return this.#source.refresh()
+  refresh(options?: RefreshOptions): Promise<void> {
+    return this.#source.refresh(options)
   }
 
   locate(problem: Problem): Problem {

@@ -111,11 +111,17 @@ export type ObjectWatchListener = Readonly<{
   onProblems(problems: readonly Problem[]): void
 }>
 
+/**
+ * By default, a refresh resumes the watches, which is cheap but can miss a change that the API server delivers late.
+ * With `relist`, it reads all objects again and misses none. A new leader needs that before it writes.
+ */
+export type RefreshOptions = Readonly<{ relist?: boolean }>
+
 export interface ObjectSource {
   /** Starts the source and resolves when the initial objects have been delivered. */
   start(listener: ObjectWatchListener): Promise<void>
   /** Fetches any changes that may have been missed since the last event, and resolves when they have been delivered. */
-  refresh(): Promise<void>
+  refresh(options?: RefreshOptions): Promise<void>
   /** Adds the file, line and column to a problem if this source knows them. */
   locate(problem: Problem): Problem
   stop(): Promise<void>
