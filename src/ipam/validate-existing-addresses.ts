@@ -125,15 +125,18 @@ function checkUnmetRequest(
   request: AllocationRequest,
   { kept, requested }: KeptAndRequested,
 ): AllocateFailure | null {
-  const { service, reservation, foreignAnnotation } = request
-  const isRequestedInOtherWay =
-    service.annotations[FLEET_ADDRESS_ANNOTATION] !== undefined || reservation || foreignAnnotation
+  const isRequestedInOtherWay = isChosenByOtherObject(request) || request.foreignAnnotation
   const omitsOneOfTwoAddresses =
     requested.length < kept.ips.length && requested.some((ip) => kept.ips.some((keptIp) => isSameIp(ip, keptIp)))
   if (!isRequestedInOtherWay && !omitsOneOfTwoAddresses) return null
 
   const found = allocateRequested(table, request, requested)
   return found.ok ? null : found
+}
+
+/** Returns whether a GlobalService or an AddressReservation chooses the address of the Service. */
+function isChosenByOtherObject({ service, reservation }: AllocationRequest): boolean {
+  return service.annotations[FLEET_ADDRESS_ANNOTATION] !== undefined || reservation !== undefined
 }
 
 /**
@@ -206,8 +209,9 @@ export function validateStatusAddresses(
   const allowed = results.flatMap((result) => (result.ok ? result.candidate : []))
 
   // Rule 9: keep the first allowed candidate that is in the requested pool. The pool does not matter if the Service
-  // requests none, or if it could get no other address because its cluster IPs are invalid.
-  const acceptsAnyPool = pool === '' || familySet === null
+  // requests none, or if it could get no other address because its cluster IPs are invalid. If another object chooses
+  // the address, rule 10 decides.
+  const acceptsAnyPool = pool === '' || familySet === null || isChosenByOtherObject(request)
   const kept = allowed.find((candidate) => acceptsAnyPool || table.poolNameMatches(pool, candidate.pool))
   return { kept: kept ?? null, events }
 }
