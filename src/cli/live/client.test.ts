@@ -181,6 +181,6 @@ const BROWSER_CASES: Readonly<{ platform: NodeJS.Platform; env: NodeJS.ProcessEn
 ]
 for (const { platform, env, expected } of BROWSER_CASES) {
   test(`getBrowserCommand selects ${expected ?? 'no program'} on ${platform} with ${JSON.stringify(env)}`, () => {
-    assert.equal(getBrowserCommand('http://127.0.0.1:1/', platform, env)?.[0], expected)
+    assert.equal(getBrowserCommand(platform, env)?.[0], expected)
   })
 }

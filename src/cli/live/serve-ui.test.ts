@@ -27,10 +27,3 @@ test('protectWithSecretPath serves requests only below a path that differs for e
     assert.doesNotMatch(await response.text(), /[0-9a-f]{32}/)
   }
 })
-
-test('protectWithSecretPath redirects from the launch path only once, and serves nothing below it', async (t) => {
-  const { secretPath, launchPath, get } = await startServer(t)
-  assert.equal((await get(`${launchPath}api/v1/status`)).status, 403)
-  assert.equal(new URL((await get(launchPath)).url).pathname, secretPath)
-  assert.equal((await get(launchPath)).status, 403)
-})

@@ -5,9 +5,8 @@
  */
 import assert from 'node:assert/strict'
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process'
-import { once } from 'node:events'
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
-import { createServer, request } from 'node:http'
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, statSync, writeFileSync } from 'node:fs'
+import { request } from 'node:http'
 import { createRequire } from 'node:module'
 import { dirname, join } from 'node:path'
 import { createInterface } from 'node:readline'
@@ -15,16 +14,13 @@ import { text } from 'node:stream/consumers'
 import { after, before, test } from 'node:test'
 import { pathToFileURL } from 'node:url'
 import { type Browser, chromium, type Page } from 'playwright-core'
-import { protectWithSecretPath } from '../../../../src/cli/live/serve-ui.ts'
 import { ROLLOUT_GRACE_MS } from '../../../../src/diagnostics/rollout.ts'
-import { systemClock } from '../../../../src/lib/clock.ts'
 import { asRecord } from '../../../../src/lib/unstructured.ts'
-import { buildJsonResponse, createRequestListener } from '../../../../src/server/http-response.ts'
-import { createUiHandler } from '../../../../src/server/ui-handler.ts'
 import { buildWebUi } from '../../../../tools/build/build-ui.ts'
 import { type ApiServer, startApiServer } from '../../../framework/apiserver/api-server.ts'
 import { LAUNCHER, type MetallbProcess } from '../../../framework/apiserver/metallb-process.ts'
 import { buildService } from '../../../framework/apiserver/object-builders.ts'
+import { eventually } from '../../../framework/netns/poll.ts'
 import { normalizeCpuMs } from '../../../fuzz/cpu-budget.ts'
 import { NAMESPACE_FLAGS, startController, waitForAddress } from '../controller/controller-fixture.ts'
 import { configureUiCluster, createAnnouncedServices, writeSpeakerConditions, XSS_PAYLOAD } from './ui-fixture.ts'
@@ -240,21 +236,27 @@ test('the UI server rejects DNS rebinding and cross-site requests', async () => 
   const [status] = await sendRequest('/api/v1/status', {})
   assert.equal(status, 200)
   assert.equal((await sendRequest('/api/v1/status', { host: `rebound.example:${PORT}` }))[0], 403)
-  assert.equal((await sendRequest('/', { 'sec-fetch-site': 'cross-site' }))[0], 403)
+  assert.equal((await sendRequest('/api/v1/status', { 'sec-fetch-site': 'cross-site' }))[0], 403)
   assert.equal((await sendRequest('/api/v1/state', {}))[0], 404)
 })
 
-const fetchFromCli = async (name: string) =>
-  buildJsonResponse(asRecord(await (await fetch(`${uiUrl}api/v1/${name}`)).json()))
+test('ui opens the browser with a private file that redirects, and keeps its URL out of the arguments', async (t) => {
+  const home = mkdtempSync(join(dirname(server.kubeconfig), 'home-'))
+  const argumentsFile = join(home, 'arguments')
+  writeFileSync(join(home, 'xdg-open'), `#!/bin/sh\nprintf %s "$*" >${argumentsFile}\n`, { mode: 0o755 })
 
-test("the UI loads its data below the CLI's secret path, to which the launch URL redirects", async (t) => {
-  const { handler, launchPath } = protectWithSecretPath(createUiHandler(fetchFromCli, systemClock))
-  const proxy = createServer(createRequestListener('a test server', handler)).listen(0, '127.0.0.1')
-  t.after(() => proxy.close().closeAllConnections())
-  await once(proxy, 'listening')
-  const page = await openPage(`http://127.0.0.1:${Number(asRecord(proxy.address())['port'])}${launchPath}`)
+  const env = { ...process.env, HOME: home, DISPLAY: ':0', PATH: `${home}:${process.env['PATH']}` }
+  const child = spawn(LAUNCHER, ['ui', '--kubeconfig', server.kubeconfig], { env })
+  t.after(() => child.kill('SIGINT'))
+  await eventually(() => assert.match(readFileSync(argumentsFile, 'utf8'), /^\/\S+\/open\.html$/))
+  const redirectFile = readFileSync(argumentsFile, 'utf8')
+  assert.equal(statSync(redirectFile).mode & 0o777, 0o600)
+
+  const page = await openPage(pathToFileURL(redirectFile).href)
   await page.locator('#service-list a', { hasText: 'default/web' }).waitFor()
   await page.close()
+
+  assert.equal(existsSync(dirname(redirectFile)), false)
 })
 
 test('the UI exports to a standalone HTML file that renders 2,000 Services within its CPU budget', async () => {
