@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Reads the files, directories and pipes named by PATH arguments. */
-import { createReadStream, type Stats, statSync } from 'node:fs'
+import { createReadStream, existsSync, realpathSync, type Stats, statSync } from 'node:fs'
+import { dirname, join, sep } from 'node:path'
 import { OperationalError } from '../lib/errors.ts'
 import { comparePaths, MAX_MANIFEST_BYTES, readFileIfChanged, walkManifestFiles } from '../manifests/find-files.ts'
 import type { NamedFileContent } from '../manifests/parse-manifest.ts'
@@ -34,6 +35,22 @@ export async function* readManifestsAtPath(path: string, onError: PathErrorHandl
     const stream = isStdin ? process.stdin : createReadStream(path)
     yield { file: path, bytes: await readStream(path, stream) }
   }
+}
+
+/**
+ * Returns whether a symbolic link takes a file outside the directories of all PATH arguments. For an argument that
+ * names a file, the directory that contains it counts.
+ */
+export function isLinkedOutside(file: string, paths: readonly string[]): boolean {
+  if (!isRegularFile(file)) return false
+
+  const target = realpathSync(file)
+  const directories = paths.filter(existsSync).map((path) => (statSync(path).isDirectory() ? path : dirname(path)))
+  return !directories.some((directory) => target.startsWith(join(realpathSync(directory), sep)))
+}
+
+function isRegularFile(path: string): boolean {
+  return existsSync(path) && statSync(path).isFile()
 }
 
 function statPath(path: string): Stats {

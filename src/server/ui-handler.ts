@@ -38,7 +38,8 @@ export function createUiHandler(serveEndpoint: ServeEndpointFn, clock: Pick<Cloc
   }
 
   return async ({ headers, url = '' }, path) => {
-    const denial = checkRequestOrigin(headers)
+    // The page has no data, and the CLI opens it from a local file, which a browser counts as another site.
+    const denial = checkRequestOrigin(path === '/' ? { host: headers.host } : headers)
     if (denial !== null) return buildTextResponse(403, denial)
 
     if (path === '/') {
