@@ -39,6 +39,8 @@ RUN build-step native-programs
 
 FROM native AS bundle
 COPY . .
+# The commit that `metallb version` reports. It comes last, so that a new commit repeats only the next step.
+ARG METALLB_COMMIT=
 RUN build-step metallb-layer
 
 # The stages below begin with COPY, because buildah 1.28 would share any other first instruction between architectures.

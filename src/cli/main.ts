@@ -3,7 +3,7 @@
 import { win32 } from 'node:path'
 import { CommanderError } from 'commander'
 import { writeTerminalSafeOutput } from '../lib/terminal-escape.ts'
-import { VERSION } from '../lib/version.ts'
+import { COMMIT, formatBuild, VERSION } from '../lib/version.ts'
 import { createProgram, type DaemonSummaries, isVersionRequest, PLUGIN_NAME } from './commands/program.ts'
 import { EXIT_CODE, snapshotProcessEnv } from './exit-codes-and-output.ts'
 
@@ -36,7 +36,7 @@ export async function runCli(argv: readonly string[], daemons: DaemonSummaries =
       const { printCompletions } = await import('./completion/main.ts')
       await printCompletions(program, isPluginCompletion ? args : args.slice(1))
     } else if (isVersionRequest(args)) {
-      writeTerminalSafeOutput(`${VERSION}\n`)
+      writeTerminalSafeOutput(`${formatBuild(VERSION, COMMIT)}\n`)
     } else {
       await program.parseAsync(args, { from: 'user' })
     }

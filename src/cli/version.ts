@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Implements `version`, which prints the versions of the CLI and of the leading controller. */
+import type { ControllerReport } from '../cluster-state/controller-report.ts'
 import type { Clock } from '../lib/clock.ts'
 import { OperationalError } from '../lib/errors.ts'
-import { VERSION } from '../lib/version.ts'
+import { COMMIT, formatBuild, VERSION } from '../lib/version.ts'
 import type { Cluster } from './cluster/cluster.ts'
 import type { CommandContext } from './command-context.ts'
 import { EXIT_CODE } from './exit-codes-and-output.ts'
@@ -19,29 +20,35 @@ export async function runVersion(context: CommandContext, options: VersionOption
   const { io, clock } = context
   const { client: isClientOnly, output } = options
 
-  let controllerVersion: string | undefined
+  let report: ControllerReport | undefined
   try {
-    if (!isClientOnly) controllerVersion = await readControllerVersion(await context.connect(), clock)
+    if (!isClientOnly) report = await readCurrentReport(await context.connect(), clock)
   } finally {
-    const structured = await formatStructuredOutput({ clientVersion: VERSION, controllerVersion }, output)
+    const versions = {
+      clientVersion: VERSION,
+      clientCommit: COMMIT,
+      ...(report && { controllerVersion: report.version, controllerCommit: report.commit ?? '' }),
+    }
+
+    const structured = await formatStructuredOutput(versions, output)
     if (structured === null) {
-      io.write(`Client Version: ${VERSION}\n`)
-      if (controllerVersion !== undefined) io.print(`Controller Version: ${controllerVersion}`)
+      io.write(`Client Version: ${formatBuild(VERSION, COMMIT)}\n`)
+      if (report) io.print(`Controller Version: ${formatBuild(report.version, report.commit)}`)
     } else {
       io.write(structured)
     }
   }
 
-  const skew = controllerVersion && describeVersionSkew(controllerVersion)
+  const skew = report && describeVersionSkew(report.version)
   if (skew) io.warn(`Warning: ${skew}`)
   return EXIT_CODE.ok
 }
 
 /** A stale report does not count, because an upgrade or a rollback may have replaced the controller that wrote it. */
-async function readControllerVersion(cluster: Cluster, clock: Clock): Promise<string> {
+async function readCurrentReport(cluster: Cluster, clock: Clock): Promise<ControllerReport> {
   const failures = new ReadFailures()
   const { missingLeader, report } = await readControllerState(cluster, { clock, failures })
   const problem = missingLeader ?? failures.reasons.Lease ?? failures.reasons.ControllerReport
-  if (report && problem === undefined) return report.version
+  if (report && problem === undefined) return report
   throw new OperationalError({ code: 'unread' }, `the controller's version is unknown: ${problem}`)
 }

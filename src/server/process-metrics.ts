@@ -2,7 +2,7 @@
 /** Exports the standard Prometheus process metrics and the event loop metrics. */
 import { collectDefaultMetrics } from '@prometheus-io/client'
 import type { MetricRegistry } from '../lib/metric-registry.ts'
-import { VERSION } from '../lib/version.ts'
+import { COMMIT, VERSION } from '../lib/version.ts'
 import { monitorEventLoop } from '../os/event-loop-lag.ts'
 
 /**
@@ -25,8 +25,12 @@ const MAX_TIMER_DELAY_MS = 2 ** 31 - 1
  */
 export function registerProcessMetrics(metrics: MetricRegistry, component: string): void {
   metrics
-    .gauge('metallb_build_info', 'Always 1; the labels identify the component and its version.', ['program', 'version'])
-    .setCollector(() => [[{ program: component, version: VERSION }, 1]])
+    .gauge('metallb_build_info', 'Always 1; the labels identify the component and its build.', [
+      'program',
+      'version',
+      'revision',
+    ])
+    .setCollector(() => [[{ program: component, version: VERSION, revision: COMMIT }, 1]])
   registerStandardMetrics(metrics)
   registerLoopMetrics(metrics)
 }

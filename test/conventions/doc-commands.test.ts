@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { DocumentedCommand } from '../../src/cli/commands/define-command.ts'
 import { createProgram, listCommands } from '../../src/cli/commands/program.ts'
+import { CURRENT_BUILD } from '../framework/current-build.ts'
 import { type CommandCatalog, checkCommandLine, checkMentionedCommands, extractCommands } from './doc-commands.ts'
 import { listRepoFiles, ROOT, readRepoFile } from './repo-files.ts'
 
@@ -63,10 +64,9 @@ test('README.md shows make demo and make test', () => {
   }
 })
 
-test('metallb and its subcommands support --help, and --version prints the package version', () => {
+test('metallb and its subcommands support --help, and --version prints the version and the commit', () => {
   for (const subcommand of ['', 'controller', 'speaker', 'check']) assert.match(getHelp(subcommand), /^Usage: metallb/)
-  const { version }: { version: string } = JSON.parse(readRepoFile('package.json'))
-  assert.deepEqual(runMetallb('--version').stdout, `${version}\n`)
+  assert.deepEqual(runMetallb('--version').stdout, `${CURRENT_BUILD}\n`)
 })
 
 const CATALOG: CommandCatalog = {

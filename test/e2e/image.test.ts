@@ -6,6 +6,7 @@ import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync } f
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
+import { CURRENT_BUILD } from '../framework/current-build.ts'
 import { mention } from '../framework/mention.ts'
 import { SEARCH_PATH } from '../framework/netns/run-command.ts'
 
@@ -72,7 +73,11 @@ test('the images are labelled with the version in package.json', () => {
 })
 
 test('each entrypoint runs with only the files in its image', () => {
-  assert.deepEqual(runInImage(controller, '/metallb', '--version'), { status: 0, stdout: `${version}\n`, stderr: '' })
+  assert.deepEqual(runInImage(controller, '/metallb', '--version'), {
+    status: 0,
+    stdout: `${CURRENT_BUILD}\n`,
+    stderr: '',
+  })
   assert.match(runInImage(controller, '/controller', '--help').stdout, mention('usage metallb controller'))
   assert.match(runInImage(speaker, '/speaker', '--help').stdout, mention('usage metallb speaker'))
   assert.match(runInImage(speaker, 'metallb', 'peers', '--help').stdout, mention('usage metallb peers'))

@@ -11,9 +11,9 @@ import { createServer } from 'node:http'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
-import manifest from '../../package.json' with { type: 'json' }
 import { CLI_OUTPUT_DIRECTORY, NPM_TARBALL } from '../../tools/build/package-cli.ts'
 import { formatArchiveName, formatExecutableName, getHostPlatform } from '../../tools/release/krew-manifest.ts'
+import { CURRENT_BUILD } from '../framework/current-build.ts'
 import { mention } from '../framework/mention.ts'
 
 type Result = Readonly<{ status: number | null; stdout: string; stderr: string }>
@@ -77,7 +77,7 @@ function run(line: string): Promise<Result> {
 }
 
 const CASES = [
-  { name: 'metallb', args: '--version', expected: new RegExp(`^${manifest.version}\n$`) },
+  { name: 'metallb', args: '--version', expected: new RegExp(`^${RegExp.escape(CURRENT_BUILD)}\n$`) },
   { name: 'metallb', args: '--help', expected: mention('usage metallb <command>') },
   { name: 'kubectl-metallb', args: 'drain --help', expected: mention('usage', 'kubectl metallb drain') },
   { name: 'metallb', args: 'check basics', expected: mention('no problems') },

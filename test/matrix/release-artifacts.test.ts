@@ -9,6 +9,7 @@ import { join } from 'node:path'
 import { after, before, test } from 'node:test'
 import { parse } from 'yaml'
 import { runHelm } from '../../tools/generate/render-chart.ts'
+import { CURRENT_BUILD } from '../framework/current-build.ts'
 import { mention } from '../framework/mention.ts'
 import { waitUntil } from '../framework/netns/poll.ts'
 
@@ -154,7 +155,7 @@ test('the CLI and the native addon of the arm64 image run under QEMU', () => {
   const node = (...args: readonly string[]) =>
     run('qemu-aarch64', '-L', root, join(root, 'usr/lib/metallb/node'), ...args)
   const bundle = join(root, 'usr/lib/metallb/start.cjs')
-  assert.equal(node(bundle, '--version'), `${version}\n`)
+  assert.equal(node(bundle, '--version'), `${CURRENT_BUILD}\n`)
   assert.match(node(bundle, 'check', join(ROOT, 'examples/basics')), mention('no problems'))
   const load =
     'const m = { exports: {} }; process.dlopen(m, process.argv[1]); console.log(process.arch, typeof m.exports.tcpBind)'

@@ -21,6 +21,7 @@ import { getNestedField } from '../framework/apiserver/nested-field.ts'
 import { buildE2eCluster, type E2eCluster } from '../framework/cluster/e2e-cluster.ts'
 import { E2E_TIMEOUT_MS } from '../framework/cluster/e2e-fixture.ts'
 import { type Registry, startClusterRegistry } from '../framework/cluster/registry.ts'
+import { CURRENT_BUILD } from '../framework/current-build.ts'
 import { mention } from '../framework/mention.ts'
 import { pollUntil } from '../framework/netns/poll.ts'
 import { run } from '../framework/netns/run-command.ts'
@@ -171,7 +172,7 @@ test('krew installs the executable, which works with the cluster', async () => {
   const getVersions = () => runInShell('kubectl metallb version').catch(() => undefined)
   assert.equal(
     await pollUntil(getVersions, () => 'kubectl metallb version fails', E2E_TIMEOUT_MS),
-    `Client Version: ${version}\nController Version: ${version}\n`,
+    `Client Version: ${CURRENT_BUILD}\nController Version: ${CURRENT_BUILD}\n`,
   )
   await runInShell('kubectl metallb ui -o snapshot.html')
   assert.ok(readFileSync(join(home, 'snapshot.html'), 'utf8').includes(ADDRESS))

@@ -8,6 +8,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { CURRENT_BUILD } from '../framework/current-build.ts'
 import { eventually } from '../framework/netns/poll.ts'
 import { DaemonProcess, LAUNCHER_PATH, UNSHARE_NETNS_ARGS } from './daemon-process.ts'
 
@@ -35,9 +36,8 @@ test('dist/ contains the launcher, the bundle with its code cache and source map
   ])
 })
 
-test('the bundle prints the version from package.json', () => {
-  const { version }: { version: string } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'))
-  assert.equal(execFileSync(LAUNCHER_PATH, ['--version'], { encoding: 'utf8' }), `${version}\n`)
+test('the bundle prints the version from package.json and the commit', () => {
+  assert.equal(execFileSync(LAUNCHER_PATH, ['--version'], { encoding: 'utf8' }), `${CURRENT_BUILD}\n`)
 })
 
 const CACHED_BUNDLES = [

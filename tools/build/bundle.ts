@@ -11,6 +11,7 @@ import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { type BuildOptions, build, type Metafile, type Plugin } from 'esbuild'
 import { getErrorMessage } from '../../src/lib/errors.ts'
+import { COMMIT } from '../../src/lib/version.ts'
 import { buildWebUi } from './build-ui.ts'
 import { formatLicenseNotices, listBundledPackages } from './bundled-packages.ts'
 
@@ -119,6 +120,8 @@ async function bundle(options: BuildOptions): Promise<Metafile> {
       // All bundled modules resolve paths relative to the bundle.
       'import.meta.dirname': '__dirname',
       'import.meta.filename': '__filename',
+      // The build context of the images has no .git, so the Dockerfile passes the commit.
+      BUILD_COMMIT: JSON.stringify(process.env['METALLB_COMMIT'] || COMMIT),
       // The default of `control-plane manifest --registry` is the registry that tools/release/release.ts puts into the
       // chart.
       RELEASE_REGISTRY: JSON.stringify((process.env['REGISTRY'] ?? '').toLowerCase()),

@@ -4,7 +4,7 @@
 import * as v from 'valibot'
 import { BGP_PEERS, EVENTS, PODS, SERVICES } from '../../kube/api-resources.ts'
 import { OperationalError } from '../../lib/errors.ts'
-import { VERSION } from '../../lib/version.ts'
+import { COMMIT, formatBuild, VERSION } from '../../lib/version.ts'
 import { LoadBalancerStatusFields } from '../../model/object-schemas.ts'
 import { lenientObject, RawText } from '../../model/schema.ts'
 import { FOREIGN_ADDRESS_ANNOTATIONS } from '../../model/service/foreign-address-annotations.ts'
@@ -136,8 +136,8 @@ async function collectFiles(cluster: Cluster, doctor: DoctorResult | string) {
   const versionRequest = api.request({ method: 'GET', path: '/version' })
   const serverVersion = await tolerateFailure('version of Kubernetes', versionRequest, omissions)
   const versions = {
-    cli: VERSION,
-    controller: report?.version ?? null,
+    cli: formatBuild(VERSION, COMMIT),
+    controller: report ? formatBuild(report.version, report.commit) : null,
     kubernetes: v.parse(ServerVersion, serverVersion).gitVersion || null,
   }
   const commandOutputs = doctorResult && {

@@ -32,7 +32,8 @@ export function defineLogsCommand(): DocumentedCommand {
 export function defineVersionCommand(): DocumentedCommand {
   return new DocumentedCommand('version', {
     summary: 'Print the versions of this program and of the controller',
-    description: 'Print the versions of this program and of the leading controller, and warn if they differ.',
+    description:
+      'Print the version and the Git commit of this program and of the leading controller. Warn if the versions differ.',
     exitStatus: "0 if all versions were printed, 2 if the controller's version could not be read.",
     examples: [
       { comment: 'Print both versions', args: 'version' },

@@ -9,7 +9,7 @@ import { findPodToDiagnose, type PodSummary, type ServiceBackends } from '../../
 import { extractStrictArpSettings } from '../../diagnostics/kube-proxy-strict-arp.ts'
 import type { Clock } from '../../lib/clock.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
-import { VERSION } from '../../lib/version.ts'
+import { COMMIT, VERSION } from '../../lib/version.ts'
 import type { VipReport } from '../../model/node/vip-report.ts'
 import { StringMap } from '../../model/object-schemas.ts'
 import type { ControllerView } from '../controller.ts'
@@ -92,6 +92,7 @@ export function buildControllerReport(
 
   return {
     version: VERSION,
+    commit: COMMIT,
     leader: sources.leader() ?? '',
     loadBalancerClasses: sources.classes,
     ...(compatibility.length > 0 && { compatibility }),
