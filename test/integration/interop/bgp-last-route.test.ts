@@ -16,9 +16,9 @@ import {
 } from './bgp-manifest-builders.ts'
 
 const [NODE_ASN, ROUTER_ASN] = [64_500, 64_501]
-const NODES = ['a', 'b']
+const NODES = ['node-a', 'node-b']
 const ROUTERS = ['inner', 'outer']
-const SESSION_OF_B = formatBirdProtocolName(NODES.indexOf('b'))
+const SESSION_OF_B = formatBirdProtocolName(NODES.indexOf('node-b'))
 
 const fixture = await BgpFixture.build([...NODES, ...ROUTERS])
 const inner = fixture.createRouter('bird', 'inner')
@@ -36,12 +36,12 @@ function buildPeer(name: string) {
   return buildBgpPeerManifest(name, { ...spec, dualStackAddressFamily: true })
 }
 
-/** Waits until each router has exactly these routes, written as the node and the IP version. */
+/** Waits until each router has exactly these routes, written as the node's letter and the IP version. */
 async function waitForRoutes(expected: Readonly<{ inner: string; outer: string }>): Promise<void> {
   const describeRoutes = async (router: TestRouter) => {
     const routes = (await router.listRoutes()).map(({ prefix, nextHops }) => {
       const node = NODES.find((name) => nextHops.includes(fixture.ipv4(name)) || nextHops.includes(fixture.ipv6(name)))
-      return `${node}${prefix.includes(':') ? 6 : 4}`
+      return `${node?.at(-1)}${prefix.includes(':') ? 6 : 4}`
     })
     return routes.toSorted().join(' ')
   }
@@ -53,13 +53,13 @@ async function waitForRoutes(expected: Readonly<{ inner: string; outer: string }
 
 async function waitForClosedSessions(): Promise<void> {
   await eventually(async () => {
-    for (const router of [inner, outer]) assert.equal((await router.getSession(fixture.ipv4('a'))).isUp, false)
+    for (const router of [inner, outer]) assert.equal((await router.getSession(fixture.ipv4('node-a'))).isUp, false)
   })
 }
 
 test('a drained node withdraws only the routes that the other node delivers', async (t) => {
-  const nodeA = buildNode('a', fixture.ipv4('a'))
-  const nodeB = buildNode('b', fixture.ipv4('b'))
+  const nodeA = buildNode('node-a', fixture.ipv4('node-a'))
+  const nodeB = buildNode('node-b', fixture.ipv4('node-b'))
   fixture.write('nodes', [nodeA, nodeB])
   fixture.write('config', [buildAddressPool(), buildBgpAdvertisement('all'), ...ROUTERS.map(buildPeer)])
   fixture.write('service', buildServiceWithEndpoint('web', ['198.51.100.1', 'fd11::1']))
@@ -71,7 +71,7 @@ test('a drained node withdraws only the routes that the other node delivers', as
   await waitForRoutes({ inner: 'a4 a6 b4 b6', outer: 'a4 a6 b4 b6' })
 
   await t.test('it withdraws all routes and closes its sessions while all sessions work', async () => {
-    const metadata = { name: 'a', annotations: { 'metallb.io/drain': 'reboot' } }
+    const metadata = { name: 'node-a', annotations: { 'metallb.io/drain': 'reboot' } }
     fixture.write('nodes', [{ ...nodeA, metadata }, nodeB])
 
     await waitForRoutes({ inner: 'b4 b6', outer: 'b4 b6' })
@@ -88,7 +88,7 @@ test('a drained node withdraws only the routes that the other node delivers', as
   })
 
   await t.test('it returns for IPv6 when the other node has no IPv6 next hop', async () => {
-    await fixture.host('b').run(['ip', '-6', 'address', 'flush', 'dev', 'eth0', 'scope', 'global'])
+    await fixture.host('node-b').run(['ip', '-6', 'address', 'flush', 'dev', 'eth0', 'scope', 'global'])
 
     await waitForRoutes({ inner: 'a6 b4', outer: 'a6 b4' })
   })
