@@ -24,7 +24,7 @@ type Role = Readonly<{ kind: string; metadata: Readonly<{ name: string }>; rules
  */
 const SUBJECT_BY_ROLE: Readonly<Record<string, string>> = { 'pod-lister': 'both', 'metallb-fleet-reader': 'reader' }
 
-/** The roles for users, which docs/guides/cli-rbac.md describes and src/cli/cluster/roles.test.ts checks. */
+/** The roles for users, which docs/guides/install-cli.md describes and src/cli/cluster/roles.test.ts checks. */
 const USER_ROLES: ReadonlySet<string> = new Set(['metallb-viewer', 'metallb-operator', 'metallb-aggregate-to-view'])
 
 /** Formats a policy rule as a row of the RBAC table. */

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Installs the manifests in a real API server, binds the chart's roles as docs/guides/cli-rbac.md does, and runs the CLI as
- * each user. A real controller runs. There is no speaker, and a stub kubelet serves the controller's log.
+ * Installs the manifests in a real API server, binds the chart's roles as docs/guides/install-cli.md does, and runs the
+ * CLI as each user. A real controller runs. There is no speaker, and a stub kubelet serves the controller's log.
  */
 import { once } from 'node:events'
 import { readFileSync, writeFileSync } from 'node:fs'
@@ -214,7 +214,7 @@ export const bind = (user: User, role: Readonly<{ kind: string; name: string }>,
   subjects: [{ kind: 'ServiceAccount', name: user, namespace: 'default' }],
 })
 
-/** Builds the role that docs/guides/cli-rbac.md adds for draining, and its binding to a ServiceAccount in `default`. */
+/** Builds the role that docs/guides/install-cli.md adds for draining, and its binding to a ServiceAccount in `default`. */
 export function grantDrainPermissions(user: User): readonly Manifest[] {
   const name = 'metallb-drain'
   const rules = [{ apiGroups: ['', 'fleet.metallb.io'], resources: ['nodes', 'globalservices'], verbs: ['patch'] }]
