@@ -262,7 +262,7 @@ for (const plan of [planL2, planBgp]) {
 }
 
 for (const { name, lacksAnnotation = false, selected, expected } of [
-  { name: 'elects separately by default', lacksAnnotation: true, selected: [[A, B], [B]], expected: [[A], [B]] },
+  { name: 'elects a common node', lacksAnnotation: true, selected: [[A, B], [B]], expected: [[B], [B]] },
   { name: 'elects a common node with allow-different-backends', selected: [[A, B], [B]], expected: [[B], [B]] },
   { name: 'ignores an older sharer that no advertisement selects', selected: [null, [B]], expected: [[], [B]] },
 ]) {
@@ -272,7 +272,9 @@ for (const { name, lacksAnnotation = false, selected, expected } of [
       service: { ...sharer.service, labels: { app: `s${at}` } },
     }))
     const l2 = selected.flatMap((nodes, at) =>
-      nodes ? buildL2Advertisement(nodes, { serviceSelectors: [buildLabelSelector('app', `s${at}`)] }) : [],
+      nodes
+        ? buildL2Advertisement(nodes, { name: `s${at}`, serviceSelectors: [buildLabelSelector('app', `s${at}`)] })
+        : [],
     )
     const { model } = buildClusterState({ nodes: NODES.map((node) => buildNode(node)), l2 })
     const clusterState = { ...buildState(group), model }

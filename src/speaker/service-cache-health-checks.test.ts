@@ -43,17 +43,21 @@ for (const { name, classes, objects } of [
   { name: 'it is not approved', classes: [CLASS], objects: [VICTIM, GATEWAY] },
   { name: 'it was approved first', classes: [CLASS], objects: [buildApprovals('tenant'), GATEWAY, VICTIM] },
 ]) {
-  test(`a Service's health check stays in force despite a Service of another class with the same address if ${name}`, () => {
-    assert.equal(createCache(classes, objects).mixedHealthChecks.has(ADDRESS), false)
+  test(`a Service of another class takes no part in the election of another Service's address if ${name}`, () => {
+    assert.equal(createCache(classes, objects).sharers.get('bank/web'), undefined)
   })
 }
 
 test('the speaker replans a Service with a health check when the controller approves another Service to use the same address', () => {
   const checked = buildService('bank', { loadBalancerClass: CLASS }, HEALTH_CHECK)
   const cache = createCache([CLASS], [buildApprovals('bank'), checked, GATEWAY])
-  assert.equal(cache.mixedHealthChecks.has(ADDRESS), false)
-  assert.ok(cache.apply({ type: 'applied', object: buildApprovals('bank', 'tenant') }).includes('bank/web'))
-  assert.equal(cache.mixedHealthChecks.has(ADDRESS), true)
+  assert.equal(cache.sharers.get('bank/web'), undefined)
+  cache.sharers.takeAffected()
+
+  cache.apply({ type: 'applied', object: buildApprovals('bank', 'tenant') })
+  assert.ok(cache.sharers.takeAffected().includes('bank/web'))
+  assert.equal(cache.sharers.get('bank/web')?.length, 2)
+
   cache.setPools(new PoolIndex([]))
-  assert.equal(cache.mixedHealthChecks.has(ADDRESS), false)
+  assert.equal(cache.sharers.get('bank/web'), undefined)
 })

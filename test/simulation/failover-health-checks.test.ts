@@ -79,7 +79,7 @@ test("when the last node that passes a Service's health check crashes, the faili
   assert.ok(record.stop().maxUnansweredMs <= DETECTOR_GRACE_MS + 420, `${record.maxUnansweredMs} ms`)
 })
 
-test('a shared address has one owner, and its health check applies only while all Services use the same port', async () => {
+test('a shared address has one owner, which passes a Service’s health check whatever the other Service requests', async () => {
   const cluster = await SimSpeakerCluster.startAll({
     nodes: 3,
     services: 1,
@@ -93,17 +93,12 @@ test('a shared address has one owner, and its health check applies only while al
   const second = cluster.getOwner(ip)
   assert.notEqual(second, first)
 
-  for (const { port, owner } of [
-    { port: PORT, owner: second },
-    { port: PORT + 1, owner: first },
-    { port: PORT, owner: second },
-    { port: undefined, owner: first },
-  ] as const) {
+  for (const port of [PORT, PORT + 1, PORT, undefined]) {
     for (const each of buildServiceObjects(ip, buildSharedIpAnnotations(port))) {
       cluster.api.put({ ...each, metadata: { ...each.metadata, namespace: 'other' } })
     }
     await cluster.advance(100)
-    assert.deepEqual(cluster.listResponders(ip), [owner.name], `the other Service uses health check port ${port}`)
+    assert.deepEqual(cluster.listResponders(ip), [second.name], `the other Service uses health check port ${port}`)
   }
 
   cluster.api.delete('Service', 'other', `web-${ip.replaceAll('.', '-')}`)

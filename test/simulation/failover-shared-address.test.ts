@@ -61,3 +61,20 @@ test('Services with different Pods fail over together to their next common node'
   await cluster.terminate(cluster.getNode(NODES.indexOf(A)))
   await assertOwner(cluster, C)
 })
+
+test('a shared address leaves a node that fails the health check of the newer Service, and returns when that Service goes', async () => {
+  const sharingKey = { 'metallb.io/allow-shared-ip': 'key' }
+  const cluster = await SimSpeakerCluster.startAll({ nodes: 3, services: 0 })
+  for (const object of buildServiceObjects(IP, sharingKey)) cluster.api.put(object)
+  await assertOwner(cluster, A)
+
+  cluster.getNode(NODES.indexOf(C)).healthyPorts.add(8080)
+  for (const object of buildServiceObjects(IP, { ...sharingKey, 'metallb.io/healthCheckNodePort': '8080' })) {
+    cluster.api.put({ ...object, metadata: { ...object.metadata, namespace: 'other' } })
+  }
+  await cluster.advance(10_000)
+  await assertOwner(cluster, C)
+
+  cluster.api.delete('Service', 'other', 'web-10-20-0-1')
+  await assertOwner(cluster, A)
+})

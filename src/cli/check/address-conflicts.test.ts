@@ -4,11 +4,7 @@ import {
   runWarningCases,
   type WarningCase,
 } from '../../../test/framework/builders/check/warning-fixture.ts'
-import {
-  buildCoreObject,
-  buildL2Advertisement,
-  buildPoolObject,
-} from '../../../test/framework/builders/model/kube-objects.ts'
+import { buildCoreObject, buildPoolObject } from '../../../test/framework/builders/model/kube-objects.ts'
 import { ADDRESS_CONFLICT_CODES } from '../../ipam/unallocated-pool-address-use.ts'
 import { collectProblems } from './collect-problems.ts'
 
@@ -119,39 +115,6 @@ const CASES: readonly WarningCase[] = [
   },
 ]
 runWarningCases(collectProblems, CODES, { cases: CASES })
-
-/** Builds a Service that shares `IP` on `port`, with an optional healthCheckNodePort annotation. */
-function buildSharingService(port: number, healthCheckPort?: string) {
-  const one = buildService(`s${port}`, { requestedIp: IP, spec: { ports: [{ port }] } })
-  const check = healthCheckPort === undefined ? {} : { 'metallb.io/healthCheckNodePort': healthCheckPort }
-  const annotations = { ...one.metadata.annotations, 'metallb.io/allow-shared-ip': 'key', ...check }
-  return { ...one, metadata: { ...one.metadata, annotations } }
-}
-const formatMismatchWarning = (port: number) => `Service/s${port} metadata.annotations healthCheckMismatch`
-runWarningCases(collectProblems, ['healthCheckMismatch'], {
-  cases: [
-    {
-      name: 'check accepts Services that share an address and have the same health check',
-      objects: [buildLanPool(), buildL2Advertisement('a'), buildSharingService(1, '80'), buildSharingService(2, '80')],
-      expected: [],
-    },
-    {
-      name: 'check warns about Services that share an address and have different health checks',
-      objects: [buildLanPool(), buildL2Advertisement('a'), buildSharingService(1, '80'), buildSharingService(2, '81')],
-      expected: [formatMismatchWarning(1), formatMismatchWarning(2)],
-    },
-    {
-      name: 'check warns when only one of the Services that share an address has a health check',
-      objects: [buildLanPool(), buildL2Advertisement('a'), buildSharingService(1, '80'), buildSharingService(2)],
-      expected: [formatMismatchWarning(1)],
-    },
-    {
-      name: 'check accepts different health validates on a shared address without an L2Advertisement',
-      objects: [buildLanPool(), buildSharingService(1, '80'), buildSharingService(2, '81')],
-      expected: [],
-    },
-  ],
-})
 
 runWarningCases(collectProblems, CODES, {
   cases: [

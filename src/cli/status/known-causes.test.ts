@@ -96,28 +96,30 @@ for (const { name, state, address = '10.0.2.15', ready = 'True', expected } of [
   })
 }
 
-for (const { name, state, severity } of [
-  { name: 'before a probe fails', state: {}, severity: 'warning' },
-  { name: 'instead of duplicateResponder', state: buildProbeFailure('duplicateResponder'), severity: 'error' },
-]) {
-  test(`status names the advertisements that select different nodes for a shared address ${name}`, async () => {
-    const context = createDiagnosedCluster()
-    const { api } = context.cluster
-    api.put(NODES, buildNodeObject('node-2'))
-    api.put(L2_ADVERTISEMENTS, buildL2Advertisement('lan', { nodeSelectors: [buildHostnameSelector('node-1')] }))
-    api.put(L2_ADVERTISEMENTS, buildL2Advertisement('wide', { serviceSelectors: [{ matchLabels: { app: 'mail' } }] }))
-    for (const [app, port] of Object.entries({ web: 80, mail: 25 })) {
-      const service = buildLoadBalancer(`default/${app}`, '192.0.2.10', { ports: [{ port, protocol: 'TCP' }] })
-      const annotations = { ...service.metadata.annotations, 'metallb.io/allow-shared-ip': 'key' }
-      api.put(SERVICES, { ...service, metadata: { ...service.metadata, annotations, labels: { app } } })
-    }
-    putSpeakerState(context, state)
-    const { findings } = await readClusterStatus(context)
-    const found = findings.filter(({ code }) => ['sharedIPNodeMismatch', 'duplicateResponder'].includes(code))
-    assert.deepEqual(
-      found.map((finding) => [finding.severity, finding.code, finding.concerns?.toSorted()]),
-      [[severity, 'sharedIPNodeMismatch', ['Service default/mail', 'Service default/web']]],
-    )
-    assert.match(found[0]?.message ?? '', /192\.0\.2\.10 .* L2Advertisements lan and wide /)
-  })
-}
+const selectAppOnNode = (app: string, node: string) => ({
+  serviceSelectors: [{ matchLabels: { app } }],
+  nodeSelectors: [buildHostnameSelector(node)],
+})
+
+test('status names the advertisements that select no common node for a shared address', async () => {
+  const context = createDiagnosedCluster()
+  const { api } = context.cluster
+  api.put(NODES, buildNodeObject('node-2'))
+  api.put(L2_ADVERTISEMENTS, buildL2Advertisement('lan', selectAppOnNode('web', 'node-1')))
+  api.put(L2_ADVERTISEMENTS, buildL2Advertisement('wide', selectAppOnNode('mail', 'node-2')))
+  for (const [app, port] of Object.entries({ web: 80, mail: 25 })) {
+    const service = buildLoadBalancer(`default/${app}`, '192.0.2.10', { ports: [{ port, protocol: 'TCP' }] })
+    const annotations = { ...service.metadata.annotations, 'metallb.io/allow-shared-ip': 'key' }
+    api.put(SERVICES, { ...service, metadata: { ...service.metadata, annotations, labels: { app } } })
+  }
+  putSpeakerState(context, {})
+
+  const { findings } = await readClusterStatus(context)
+
+  const found = findings.filter(({ code }) => code === 'sharedIPNodeMismatch')
+  assert.deepEqual(
+    found.map((finding) => [finding.severity, finding.code, finding.concerns?.toSorted()]),
+    [['warning', 'sharedIPNodeMismatch', ['Service default/mail', 'Service default/web']]],
+  )
+  assert.match(found[0]?.message ?? '', /192\.0\.2\.10 .* L2Advertisements lan and wide /)
+})

@@ -58,7 +58,10 @@ for (const { name, announcer, isReadable, expected } of [
 
     const facts = steps.flatMap((step) => step.facts)
     const text = facts.map((fact) => fact.text).join('\n')
-    assert.match(text, /\bshared by shop\/a and shop\/b \(oldest first\), so the same nodes must announce them all$/m)
+    assert.match(
+      text,
+      /\bshared by shop\/a and shop\/b \(oldest first\), which decide together where it is announced$/m,
+    )
     assert.match(text, expected)
     assert.deepEqual(
       facts.filter(({ ok }) => ok === false),

@@ -30,25 +30,21 @@ function buildSharer(app: string, specs: readonly object[], extra: Readonly<Reco
 
 const CASES = [
   { name: 'disjoint nodes', udp: [select('n2')], warns: true },
-  { name: 'overlapping nodes', udp: [{}], warns: true },
-  { name: 'different selectors without Nodes', udp: [select('n2')], nodes: [], warns: true },
-  { name: 'different preferred nodes', tcp: [prefer('n1', 1)], udp: [prefer('n2', 1)], warns: true },
-  { name: 'different weights for one node', tcp: [prefer('n1', 1)], udp: [prefer('n1', 9)] },
+  { name: 'overlapping nodes', udp: [{}] },
+  { name: 'different selectors without Nodes', udp: [select('n2')], nodes: [] },
+  { name: 'different preferred nodes', tcp: [prefer('n1', 1)], udp: [prefer('n2', 1)] },
   { name: 'different selectors for the same nodes', udp: [selectLabels({ zone: 'a' })] },
   { name: 'advertisements that add up to the same nodes', tcp: [{}], udp: [select('n1'), select('n2')] },
-  { name: 'the same selectors without Nodes', tcp: [select('n1', 'n2')], udp: [select('n2'), select('n1')], nodes: [] },
-  {
-    name: 'reordered labels without Nodes',
-    tcp: [selectLabels({ zone: 'a', rack: '1' })],
-    udp: [selectLabels({ rack: '1', zone: 'a' })],
-    nodes: [],
-  },
-  { name: 'an unrestricted advertisement each without Nodes', tcp: [{}], udp: [{}, select('n1')], nodes: [] },
   { name: 'a sharer that no advertisement selects', udp: [] },
   { name: 'an advertisement that selects no Node', udp: [select('gone')] },
   { name: 'an advertisement for another pool', udp: [{ ...select('n2'), ipAddressPools: ['dmz'] }] },
   { name: 'different addresses', udp: [select('n2')], extra: { 'metallb.io/loadBalancerIPs': '192.0.2.2' } },
-  { name: 'sharers that elect together', udp: [{}], extra: { 'metallb.io/allow-different-backends': 'true' } },
+  {
+    name: 'disjoint nodes with allow-different-backends',
+    udp: [select('n2')],
+    extra: { 'metallb.io/allow-different-backends': 'true' },
+    warns: true,
+  },
 ]
 runWarningCases(collectProblems, ['sharedIPNodeMismatch'], {
   cases: CASES.map(({ name, tcp = [select('n1')], udp, nodes = NODES, extra, warns }) => ({

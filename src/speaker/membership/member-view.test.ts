@@ -52,6 +52,18 @@ test('the membership view ranks a member last whose nftables agent is missing, a
   assert.notDeepEqual(now?.fingerprints, before?.fingerprints)
 })
 
+test('the membership view has one election for each address only if all members have it, even the starting ones', () => {
+  const current = buildMember('a', { electsPerAddress: true })
+  const others = [[], [buildMember('b')], [buildMember('b', { announces: false })], [buildLegacyMember('b')]]
+
+  const views = others.map((members) => buildView([current, ...members]))
+
+  assert.deepEqual(
+    views.map((view) => view.hasPerServiceSpeaker),
+    [false, true, true, true],
+  )
+})
+
 test('the membership view excludes a starting member and includes a member without metadata', () => {
   const { speakers } = buildView([buildMember('a'), buildMember('b', { announces: false }), buildLegacyMember('c')])
   assert.deepEqual([...speakers], ['a', 'c'])

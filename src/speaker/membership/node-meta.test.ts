@@ -44,6 +44,11 @@ const VECTORS: Readonly<{ name: string; fields: Partial<SpeakerMetadata>; hex: s
     fields: { announces: true, noBgpSession: true },
     hex: '4d6201 01 0001 11 03 0002 0000',
   },
+  {
+    name: 'the electsPerAddress field',
+    fields: { electsPerAddress: true },
+    hex: '4d6201 01 0001 00 03 0002 0000 1f 0001 01',
+  },
   { name: 'the prefersReady field', fields: { prefersReady: true }, hex: '4d6201 01 0001 00 03 0002 0000 15 0001 01' },
   {
     name: 'the end of a boot delay',

@@ -70,6 +70,10 @@ function listKinds(one: Version, other: Version): readonly Kind[] {
     { name: 'a dual-stack and an IPv6 sharer', services: [{ families: DUAL_STACK }, { families: ['IPv6'] }] },
     { name: 'an IPv6 and a dual-stack sharer', services: [{ families: ['IPv6'] }, { families: DUAL_STACK }] },
     { name: 'an IPv4 sharer and one that has IPv6 first', services: [{}, { families: ['IPv6', 'IPv4'] }] },
+    {
+      name: 'a chain of sharers across both families',
+      services: [{ families: ['IPv6'] }, { healthyOn: one }, { families: DUAL_STACK }],
+    },
 
     {
       name: 'an older sharer in other families and without endpoints',

@@ -49,6 +49,21 @@ function listDisagreements(mixed: Announcers, reference: Announcers): string[] {
   })
 }
 
+/**
+ * Lists the shared addresses whose announcer is not of the version that the oldest health check favors, or else the only
+ * preference.
+ */
+function listIgnoredWishes(announcers: Announcers): string[] {
+  return PROBED_ADDRESSES.flatMap(({ ip, name, services }) => {
+    const served = services.filter(({ hasEndpoints = true }) => hasEndpoints)
+    const preferred = served.flatMap(({ prefers }) => prefers ?? [])
+    const favored = served.find(({ healthyOn }) => healthyOn)?.healthyOn ?? (preferred.length === 1 && preferred[0])
+
+    const [node = ''] = announcers.get(ip) ?? []
+    return !favored || node.startsWith(favored) ? [] : [`${ip} (${name}): ${node}`]
+  })
+}
+
 /** Asserts, with the Services that share no address, that the speakers really are in the situation under test. */
 function assertSituation(announcers: Announcers, yielding: readonly string[]): void {
   const serving = new Set<string>()
@@ -105,6 +120,12 @@ test('released and current speakers have one announcer for each address', async 
   await t.test('when the rollout has ended', async () => {
     await fixture.replaceSpeakers(['released-1', 'released-2'], { isUpgraded: true })
     await assertOneAnnouncer()
+
+    await eventually(async () => {
+      const announcers = await fixture.findAnnouncers('mixed')
+      assert.deepEqual(listDisagreements(announcers, new Map()), [])
+      assert.deepEqual(listIgnoredWishes(announcers), [])
+    })
   })
 })
 
