@@ -147,7 +147,6 @@ const ENTRIES = {
   unknownAcknowledgement: {},
   deprecatedVersion: {},
   duplicateAddressRequest: {},
-  healthCheckMismatch: {},
   inUse: {},
   otherClass: {},
   nothingFound: {},

@@ -17,6 +17,7 @@ import {
   type NotAnnouncedStatus,
 } from '../../plan/not-announced-reason.ts'
 import type { ClusterState } from '../../plan/planner-input.ts'
+import { hasDifferentBackends } from '../../plan/shared-nodes.ts'
 import type { SkipReason } from '../../plan/skip-reason.ts'
 import type { CliFeature, NodeShare } from '../feature.ts'
 import type { SimulatedService } from './allocation.ts'
@@ -194,15 +195,15 @@ export class AnnouncementSimulator {
     const endpoints = this.#getEndpoints(assigned)
     const nodesWithEndpoints = new Set(endpoints.flatMap(({ nodeName }) => nodeName ?? []))
     const isLocal = assigned.service.externalTrafficPolicy === 'Local'
-    const sharesAddress = this.sharers.get(assigned.service.key) !== undefined
+    const dependsOnSharers = hasDifferentBackends(assigned.service, clusterState)
     const planOn = (node: string) => planBgp(assigned.announced ?? assigned.service, endpoints, { clusterState, node })
 
     for (const group of this.#groups) {
       let groupPlan: BgpPlan | undefined
       for (const node of group) {
         // The nodes of a group are equivalent, except that they may host different endpoints. The endpoints affect a
-        // node's plan if the traffic policy is Local, or if other Services share the address.
-        const hasOwnPlan = sharesAddress || (isLocal && nodesWithEndpoints.has(node))
+        // node's plan if the traffic policy is Local, or if it shares the address with different backends.
+        const hasOwnPlan = dependsOnSharers || (isLocal && nodesWithEndpoints.has(node))
         if (hasOwnPlan) {
           plans.set(node, planOn(node))
         } else {

@@ -11,6 +11,7 @@ import {
   findServiceAdvertisements,
   resolveAssignedAddresses,
 } from '../../plan/eligibility.ts'
+import { findSharedElection } from '../../plan/l2.ts'
 import type { ClusterState } from '../../plan/planner-input.ts'
 
 /** Time until a node with a new endpoint is searched for flows. That node has written its buckets by then. */
@@ -111,7 +112,8 @@ export function findBalancingTargets(
   const routed = bgp.length > 0 ? [...(input.serving ?? [])].filter(hasRoute) : []
 
   const isStaying = (node: string) => !drained?.has(node) && !model.nodes.get(node)?.leaving
-  return new Set([...findL2Candidates(input), ...routed].filter(isStaying))
+  const candidates = findSharedElection(service, clusterState)?.candidates ?? findL2Candidates(input)
+  return new Set([...candidates, ...routed].filter(isStaying))
 }
 
 /** The recent results of `countBalancedEndpoints`, oldest first. The last one is current, and ends at Infinity. */

@@ -6,7 +6,7 @@ export const L2_PROBE_CODES = {
   duplicateResponder: {
     severity: 'error',
     causedBy: ['duplicateNodeAddress'],
-    causedOnSameObjectBy: ['leftoverAddress', 'sharedIPNodeMismatch'],
+    causedOnSameObjectBy: ['leftoverAddress'],
   },
   addressUnresponsive: { severity: 'error' },
   proxyArp: { severity: 'warning', causedOnSameObjectBy: ['duplicateNodeAddress'] },
