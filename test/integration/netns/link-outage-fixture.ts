@@ -229,6 +229,38 @@ export async function setSwitchPort(node: number, state: 'up' | 'down'): Promise
   await run(['ip', '-n', 'router', 'link', 'set', `port${node}0`, state])
 }
 
+/** Lets the switch port of a node pass or drop all frames. The node keeps its carrier. */
+export async function setSwitchPortForwarding(node: number, isForwarding: boolean): Promise<void> {
+  await run([
+    'ip',
+    '-n',
+    'router',
+    'link',
+    'set',
+    `port${node}0`,
+    ...(isForwarding ? ['master', 'switch'] : ['nomaster']),
+  ])
+}
+
+/** Records the gratuitous ARP that a node sends through the switch. The returned function lists its addresses. */
+export async function recordGratuitousArp(node: number): Promise<() => Promise<ReadonlySet<string>>> {
+  const [{ address: mac }] = JSON.parse(await run(['ip', '-n', `node-${node}`, '-json', 'link', 'show', 'uplink']))
+  const record = `arp saddr ether ${mac} arp daddr ip 10.0.0.100-10.0.0.199 add @addresses { arp saddr ip }`
+  await applyNftScript(
+    'router',
+    `table arp gratuitous {
+      set addresses { type ipv4_addr; flags dynamic; }
+      chain input { type filter hook input priority 0; iifname switch ${record}; }
+    }`,
+  )
+
+  // A speaker's probes for these addresses have its node address as the sender.
+  return async () => {
+    const listing = await listNftObjects('router', 'set', 'arp', 'gratuitous', 'addresses')
+    return new Set(listing.match(/10\.0\.0\.1\d\d/g))
+  }
+}
+
 /** Returns the client ports of the connections whose SYN has reached the node since `clearOpenedPorts`. */
 export async function listOpenedPorts(node: number): Promise<ReadonlySet<number>> {
   const [, elements = ''] =

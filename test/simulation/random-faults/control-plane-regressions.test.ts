@@ -71,6 +71,11 @@ for (const { name, nodeCount, events } of [
     nodeCount: 2,
     events: [{ fault: 'hang', afterMs: 300, durationMs, target: OWNER, variant: 0 }],
   })),
+  ...[700, 1300].map((durationMs) => ({
+    name: `its link has been silent for ${durationMs} ms`,
+    nodeCount: 3,
+    events: [{ fault: 'blackhole', afterMs: 0, durationMs, target: OWNER, variant: 0 }],
+  })),
   {
     name: 'a hang during which its carrier has flapped',
     nodeCount: 3,
@@ -94,5 +99,19 @@ for (const { name, nodeCount, events } of [
     await playHistory(CONTROL_PLANE_SIMULATION, { seed: 1, setup: { ...THREE_NODES, nodeCount }, events }, exceptions)
 
     assert.deepEqual(exceptions, new Set())
+  })
+}
+
+for (const fault of ['carrierLoss', 'blackhole']) {
+  test(`ControlPlaneSpeaker leaves the VIP on a healthy node after it has started during a ${fault}`, async () => {
+    for (const target of [1, 2]) {
+      for (const durationMs of [11_500, 14_000, 22_000]) {
+        const events = [
+          { fault: 'powerLoss', afterMs: 0, durationMs: 40_000, target, variant: 0 },
+          { fault, afterMs: 30_000, durationMs, target, variant: 0 },
+        ]
+        await playHistory(CONTROL_PLANE_SIMULATION, { seed: 1, setup: THREE_NODES, events })
+      }
+    }
   })
 }

@@ -1,9 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The rules by which router-monitor.ts judges a Layer 2 history while its faults last. */
-import { HEALTH_CHECK_INTERVAL_MS } from '../../../src/health/scheduler.ts'
 import { type FaultKind, type FaultLog, isOutage } from './fault-log.ts'
 import { type Host, isForwardingConfigured, type Layer2Cluster } from './layer2-cluster.ts'
-import type { AddressView } from './layer2-invariants.ts'
 import { type LiveNode, WORKLOADS } from './layer2-workloads.ts'
 import { AFTERMATH_MS, type Failover, type MonitorRules, type Move } from './router-monitor.ts'
 
@@ -72,26 +70,9 @@ function listPendingFailovers(cluster: Layer2Cluster): Failover<Host>[] {
   return workloads.listExpectedOwners(successors.map(toLiveNode)).flatMap(({ ip, winner }) => {
     const from = hosts.find(({ name }) => name === clients.lookUp(ip))
     const isPending = from && hasFailed(from) && winner !== null && !hasPodMoved(cluster, ip, AFTERMATH_MS)
-    if (!isPending) return []
 
-    // If the entry was wrong before the failure, the winner has the address already, and announces nothing.
-    const mayHaveBeenWrong = haveRecoveredTogether(cluster, { ip, responders: [winner], cached: from.name })
-    const staleEntryException = mayHaveBeenWrong ? 'simultaneous recovery' : undefined
-
-    return { ip, from, limitMs: getFailoverLimitMs(from), staleEntryException }
+    return isPending ? { ip, from, limitMs: getFailoverLimitMs(from) } : []
   })
-}
-
-/** Two nodes whose health checks pass again at the same probe each claim the address, until they hear of each other. */
-export function haveRecoveredTogether({ nodes }: Layer2Cluster, { ip, responders, cached }: AddressView): boolean {
-  const hasHealthCheck = WORKLOADS.some((workload) => workload.hasHealthCheck && workload.ips.includes(ip))
-  const involved = nodes.filter(({ name }) => name === cached || responders.includes(name))
-  const [first, second] = involved
-  if (!hasHealthCheck || !first || !second) return false
-
-  return first.recoveriesMs.some((firstMs) =>
-    second.recoveriesMs.some((secondMs) => Math.abs(firstMs - secondMs) < HEALTH_CHECK_INTERVAL_MS),
-  )
 }
 
 function getFailoverLimitMs({ state, conditions }: Host): number {

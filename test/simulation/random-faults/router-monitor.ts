@@ -14,13 +14,7 @@ import type { HistoryContext } from './history.ts'
 export type Move<Node> = Readonly<{ ip: string; from: Node; to: Node }>
 
 /** An address whose entry names a failed node, although another node could serve it. */
-export type Failover<Node> = Readonly<{
-  ip: string
-  from: Node
-  limitMs: number
-  /** The exception by which the entry may have been wrong before the failure, if there is one. */
-  staleEntryException?: string | undefined
-}>
+export type Failover<Node> = Readonly<{ ip: string; from: Node; limitMs: number }>
 
 /** What the invariants mean for one kind of cluster. */
 export type MonitorRules<Node extends Machine> = Readonly<{
@@ -46,8 +40,8 @@ const LATE_FAILOVER_MS = 10_000
 const NETWORK_FAULTS: ReadonlySet<FaultKind> = new Set(['partitioned', 'clusterLinkDown', 'blackholed'])
 /** After a partition has healed, its sides find each other within this time. */
 const SPLIT_BRAIN_MS = 5000
-/** The five rounds of an announcement end within this time. */
-const ROUNDS_MS = 5500
+/** A node on a silent link probes its peers this long before it sends a round. */
+const PROBE_BEFORE_ROUND_MS = 5
 
 /** Watches the router's neighbor cache. A violation is thrown from a timer, which ends the history. */
 export class RouterMonitor<Node extends Machine> {
@@ -100,16 +94,11 @@ export class RouterMonitor<Node extends Machine> {
   }
 
   /** Failover on time. */
-  #startDeadline({ ip, from, limitMs, staleEntryException }: Failover<Node>): Timer {
+  #startDeadline({ ip, from, limitMs }: Failover<Node>): Timer {
     const { clock, recordException } = this.#context
     const failedMs = clock.monotonicMs()
 
     const checkDeadline = (): void => {
-      if (staleEntryException) {
-        recordException(staleEntryException)
-        return
-      }
-
       const nowMs = clock.monotonicMs()
       const message = `the router still sends ${ip} to ${from.name}, which failed ${Math.round(nowMs - failedMs)} ms ago`
       const otherFaults = this.#listOtherFaults(from, failedMs)
@@ -193,11 +182,10 @@ export class RouterMonitor<Node extends Machine> {
     const isPartitioned = findFault('partitioned', (pause?.beginMs ?? nowMs) - SPLIT_BRAIN_MS) !== undefined
     if (isPartitioned || this.#rules.haveDifferentKeys?.(from, to)) return 'split brain'
 
-    // Nothing tells a node that its link passes frames again, so it finishes the rounds that it began while alone. A
-    // returning carrier does tell it.
+    // The last survivor must announce although nobody answers it. A link that returns after the probe looks the same.
     const lastFault = this.#faults.listByMachine(to).findLast(({ kind }) => isOutage(kind))
-    const hasBlackholeJustEnded = lastFault?.kind === 'blackholed' && nowMs - lastFault.endMs <= ROUNDS_MS
-    if (hasBlackholeJustEnded) return 'remaining rounds'
+    const hasBlackholeJustEnded = lastFault?.kind === 'blackholed' && nowMs - lastFault.endMs <= PROBE_BEFORE_ROUND_MS
+    if (hasBlackholeJustEnded) return 'return during a probe'
 
     // A node that loses several peers at once cannot tell their failure from a partition, so it holds itself down.
     return this.#rules.hasDelayedFailback && this.#loneSurvivors.has(from) ? 'hold-down of a lone survivor' : null
