@@ -37,6 +37,8 @@ export type HealthCheckRunnerOptions = Readonly<{
   publishResults(states: HealthCheckResults): void
   /** Returns the last results of a crashed speaker of this node whose addresses have not moved. */
   getInherited?(): HealthCheckResults | undefined
+  /** Announces the Layer 2 addresses of a Service again, if this node has them. */
+  reannounce?(service: string): void
   recordEvent(recordEvent: EventWrite): void
   /** Receives the `healthCheckNeverPassed` finding when it changes, and an empty list when it is resolved. */
   reportFindings?(findings: readonly Finding[]): void
@@ -249,7 +251,12 @@ export class HealthCheckRunner {
 
         // The scheduler returns the path as a plain string, which is narrowed to the two paths that a check can have.
         const key = formatHealthCheckKey({ port, path: path === KUBE_PROXY_HEALTH_PATH ? path : '/' })
-        for (const service of this.#quota.listServices(key)) this.#updateNeverPassedWarning(service)
+        for (const service of this.#quota.listServices(key)) {
+          this.#updateNeverPassedWarning(service)
+
+          // A peer that begins to pass at the same time claims the addresses, until this result has reached it.
+          if (state === 'passing') this.#options.reannounce?.(service)
+        }
       },
     })
 
