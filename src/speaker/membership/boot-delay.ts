@@ -7,7 +7,7 @@ import { createFinding, type Finding } from '../../diagnostics/finding.ts'
 import type { Clock, Timer } from '../../lib/clock.ts'
 import type { Log } from '../../lib/log.ts'
 import { formatTime } from '../../lib/time-format.ts'
-import type { MemberlistLink } from './memberlist-link.ts'
+import type { SilentLinkDetector } from './silent-link.ts'
 import type { SpeakerList } from './speaker-list.ts'
 
 export const BOOT_DELAY_MS = 30_000
@@ -15,7 +15,7 @@ export const BOOT_DELAY_MS = 30_000
 export type BootDelayOptions = Readonly<{
   node: string
   speakerList: Pick<SpeakerList, 'reannouncer' | 'updateMetadata' | 'view'>
-  link: Pick<MemberlistLink, 'state'>
+  silentLink: Pick<SilentLinkDetector, 'hasStartedApart'>
   clock: Clock
   log: Log
   /** Called when the delay is over, or has turned out to be needless. */
@@ -56,9 +56,9 @@ export class BootDelay {
   markStarted(): void {
     if (!this.#timer) return
 
-    // Without a carrier, this node cannot tell whether there are other speakers.
-    const { node, speakerList, link, log } = this.#options
-    const isOnlySpeaker = speakerList.view()?.speakers.size === 1 && link.state === 'up'
+    // On a silent link, this node cannot tell whether there are other speakers.
+    const { node, speakerList, silentLink, log } = this.#options
+    const isOnlySpeaker = speakerList.view()?.speakers.size === 1 && !silentLink.hasStartedApart
     if (isOnlySpeaker) {
       this.#end()
       return

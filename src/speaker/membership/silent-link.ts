@@ -1,0 +1,151 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Detects a *silent link*: neither a peer nor a gateway answers ARP or NDP on it. Such a node cannot tell whether it is
+ * cut off or the last survivor, so it claims and announces every address. If it is cut off, its announcements do no harm
+ * until the link passes frames again. It therefore probes once more before each round, and reports the first reply.
+ */
+import type { L2Responder } from '../../l2/responder.ts'
+import { runInBackground } from '../../lib/background-task.ts'
+import { type Clock, sleep } from '../../lib/clock.ts'
+import type { FailbackDelay } from '../layer2/failback.ts'
+import type { MemberlistLink } from './memberlist-link.ts'
+import type { SpeakerList } from './speaker-list.ts'
+
+/** A link that returns within this time before a round goes unnoticed. A kernel on a wired network replies sooner. */
+const GUARD_TIMEOUT_MS = 5
+/** A poll must end before the first join does (2 s), and before a suspicion can expire (4 s). */
+const POLL_DELAY_MS = 500
+const POLL_TIMEOUT_MS = 250
+/** The probes are broadcasts, and the last survivor may send them for days. */
+const MAX_PROBED_PEERS = 3
+/** A node that meets no peer within this time after its link has begun to work was the first to start. */
+const MEET_PEERS_TIMEOUT_MS = 5000
+
+type SilentLinkDetectorOptions = Readonly<{
+  link: Pick<MemberlistLink, 'probe' | 'state'>
+  speakerList: SpeakerList
+  responder: Pick<L2Responder, 'setGuard'>
+  failback?: FailbackDelay
+  clock: Clock
+}>
+
+/** Polls the link while this node is looking for its first peer, or may itself be why a peer is suspect. */
+export class SilentLinkDetector {
+  readonly #options: SilentLinkDetectorOptions
+  readonly #closing = new AbortController()
+  #listener: (hasHeardPeer: boolean) => void = () => {}
+  /** The memberlist addresses of the speakers that are probed. */
+  #peers: readonly string[] = []
+  #aliveCount = 0
+  #isPolling = false
+  #isSilent = false
+  /** Whether anything has been heard since the start, and since the current poll began. */
+  #hasEverHeard = false
+  #hasJustHeard = false
+  #hasStartedApart = false
+
+  constructor(options: SilentLinkDetectorOptions) {
+    const { link, speakerList } = options
+    this.#options = options
+
+    speakerList.onDiscovered((peers) => {
+      this.#peers = peers.slice(0, MAX_PROBED_PEERS).map(({ address }) => address)
+      if (!this.#hasEverHeard && link.state !== 'up') this.#onSilence()
+      this.#startPolling()
+    })
+
+    // With a delayed failback, this node loses its own addresses for good, long before it suspects a peer.
+    speakerList.onBfdContact((isHeard) => {
+      if (isHeard) this.#onHeard(true)
+      else if (options.failback) this.#onSilence()
+      this.#startPolling()
+    })
+
+    // Gossip proves the link too, which matters where no probe can be sent.
+    speakerList.onChange(() => {
+      const aliveCountBefore = this.#aliveCount
+      this.#aliveCount = speakerList.listLivePeers().filter(({ state }) => state === 'alive').length
+      if (this.#aliveCount > aliveCountBefore) this.#onHeard(true)
+      this.#startPolling()
+    })
+  }
+
+  get isSilent(): boolean {
+    return this.#isSilent
+  }
+
+  /** Whether this speaker has started on a silent link, so that it may have missed peers that already announce. */
+  get hasStartedApart(): boolean {
+    return this.#hasStartedApart
+  }
+
+  /** Sets the listener for the end of a silence. `hasHeardPeer` is false if only a gateway has answered. */
+  onHeard(listener: (hasHeardPeer: boolean) => void): void {
+    this.#listener = listener
+  }
+
+  close(): void {
+    this.#closing.abort()
+  }
+
+  get #needsPoll(): boolean {
+    if (this.#closing.signal.aborted || this.#peers.length === 0) return false
+
+    return this.#isSilent || !this.#hasEverHeard || this.#options.speakerList.mayBeCutOff
+  }
+
+  #startPolling(): void {
+    if (!this.#isPolling) runInBackground('probing the link', this.#poll())
+  }
+
+  async #poll(): Promise<void> {
+    this.#isPolling = true
+
+    while (this.#needsPoll) {
+      this.#hasJustHeard = false
+      await sleep(this.#options.clock, POLL_DELAY_MS, this.#closing.signal)
+      if (!this.#needsPoll) break
+
+      await this.#probe(POLL_TIMEOUT_MS)
+      if (!this.#hasJustHeard) this.#onSilence()
+    }
+
+    this.#isPolling = false
+  }
+
+  /** Any MAC address counts. If a router answers by proxy, the link is never silent. */
+  async #probe(timeoutMs: number): Promise<void> {
+    const { link, clock } = this.#options
+    const { signal } = this.#closing
+
+    const finishers = this.#peers.map((address) => link.probe(address))
+    await sleep(clock, timeoutMs, signal)
+    if (signal.aborted) return
+
+    const replies = finishers.map((finish) => finish())
+    const hasHeardPeer = replies.some(({ hasPeerReplied }) => hasPeerReplied)
+    if (hasHeardPeer || replies.some(({ hasGatewayReplied }) => hasGatewayReplied)) this.#onHeard(hasHeardPeer)
+  }
+
+  #onSilence(): void {
+    if (this.#peers.length === 0) return
+
+    this.#isSilent = true
+    this.#hasStartedApart ||= !this.#hasEverHeard
+    this.#options.responder.setGuard(() => this.#probe(GUARD_TIMEOUT_MS))
+  }
+
+  #onHeard(hasHeardPeer: boolean): void {
+    this.#hasEverHeard = true
+    this.#hasJustHeard = true
+    if (!this.#isSilent) return
+
+    this.#isSilent = false
+    this.#listener(hasHeardPeer)
+    this.#options.responder.setGuard(null)
+
+    this.#options.clock.after(MEET_PEERS_TIMEOUT_MS, () => {
+      this.#hasStartedApart = false
+    })
+  }
+}
