@@ -150,7 +150,7 @@ test("`peers` shows each router's hold time and the omitted and missing capabili
   }
   assert.match(
     table,
-    /^ios-closes: the peer rejected the OPEN message, so the speaker no longer offers extended message, graceful restart, hostname;/m,
+    /^ios-closes: the peer closed an earlier connection, so the speaker no longer offers extended message, graceful restart, hostname;/m,
   )
   assert.match(entry, /^ {2}omitted +extended message\n {2}missing +graceful restart$/m)
 })
