@@ -47,8 +47,10 @@ export type BgpSessionStatus = Readonly<{
   sent: OpenMessage
   /** The peer's OPEN, or null until it arrives. */
   received: OpenMessage | null
-  /** Capabilities omitted from `sent` because the peer rejected an earlier OPEN. */
+  /** Capabilities omitted from `sent` because the peer did not accept an earlier OPEN. */
   omittedCapabilities: readonly CapabilityName[]
+  /** Whether a closed connection led to the omission. Unlike a NOTIFICATION, it does not prove a rejection. */
+  isOmittedAfterClose?: boolean
   /** Capabilities that the configuration requests but the session did not negotiate. */
   missingCapabilities: readonly CapabilityName[]
   peerAsn: number | null
@@ -89,6 +91,7 @@ export function buildBgpSessionStatus(session: BgpFsmState, runtime: RuntimeStat
     isAccepted: primary?.initiator === 'peer',
     sent,
     omittedCapabilities: listOmittedCapabilityNames(config, sent),
+    isOmittedAfterClose: session.fallback.secondTry !== null,
     missingCapabilities: negotiated ? listMissingCapabilityNames(config, negotiated) : [],
     received: negotiated?.received ?? null,
     peerAsn: negotiated?.peerAsn ?? null,
@@ -109,13 +112,13 @@ export function buildBgpSessionStatus(session: BgpFsmState, runtime: RuntimeStat
  */
 export function describeMissingCapabilities({
   omittedCapabilities,
+  isOmittedAfterClose,
   missingCapabilities,
-}: Pick<BgpSessionStatus, 'omittedCapabilities' | 'missingCapabilities'>): string {
+}: Pick<BgpSessionStatus, 'omittedCapabilities' | 'isOmittedAfterClose' | 'missingCapabilities'>): string {
   const problems: string[] = []
   if (omittedCapabilities.length > 0) {
-    problems.push(
-      `the peer rejected the OPEN message, so the speaker no longer offers ${omittedCapabilities.join(', ')}`,
-    )
+    const cause = isOmittedAfterClose ? 'closed an earlier connection' : 'rejected the OPEN message'
+    problems.push(`the peer ${cause}, so the speaker no longer offers ${omittedCapabilities.join(', ')}`)
   }
   if (missingCapabilities.length > 0) {
     const remediation = 'enable the missing capabilities on the router, or change the BGPPeer'
