@@ -5,6 +5,7 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { buildBfdProfile } from '../framework/builders/model/kube-objects.ts'
 import {
   buildSpinePeer,
   buildTorPeer,
@@ -37,6 +38,16 @@ test("an unreachable router delays the speaker's readiness by only 10 s", async 
   assert.equal(node.peering.notReadyReason, 'waits for the first session with tor')
   await sim.advance(200)
   assert.equal(node.peering.notReadyReason, null)
+})
+
+test('a speaker is not ready while strictStart delays its first session', async () => {
+  const sim = new PeeringSimulation(
+    buildBfdProfile('strict', { strictStart: true }),
+    buildTorPeer({ bfdProfile: 'strict' }),
+  )
+  const node = await new PeeringNode(sim).start()
+  await sim.advance(9900)
+  assert.equal(node.peering.notReadyReason, 'waits for the first session with tor')
 })
 
 test('a speaker without BGPPeers is ready immediately', async () => {

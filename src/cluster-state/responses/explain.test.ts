@@ -145,6 +145,16 @@ test('explain shows the capability fallback message of an established BGP sessio
   assert.deepEqual(sessions, ['Sessions', [`null node-1: Established: ${message}`]])
 })
 
+test('explain peer names strictStart if it keeps a session down', async () => {
+  const objects = [...OBJECTS, buildPeerObject('tor', { myASN: 64_500, peerASN: 64_501, peerAddress: '10.0.0.1' })]
+  const message = 'its BFD profile fast has strictStart, and BFD is not up'
+  const status = { node: 'node-1', bgpPeer: 'tor', bgpStatus: 'Idle', bfdStatus: 'down', message }
+  const cluster = { ...UNREAD_FACTS, sessions: parseSessionRow({ metadata: { name: 'node-1-tor' }, status }) }
+
+  const [sessions] = listFacts(await runExplain('peer', 'tor', { objects, cluster }))
+  assert.match(String(sessions), /node-1: Idle: .*strictStart/)
+})
+
 test('explain service states how long a peer without BFD keeps a dead node, from its BGPSessionState', async () => {
   const peer = buildPeerObject('tor', { myASN: 64_500, peerASN: 64_501, peerAddress: '10.0.0.1' })
   const status = {

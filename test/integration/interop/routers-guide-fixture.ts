@@ -63,7 +63,7 @@ export async function runPrefixList(router: 'frr' | 'bird', path: string, input 
 }
 
 /** Returns the guide's configurations with its instructions for per-node neighbors and for IPv6 applied. */
-async function buildPerNodeConfigs(): Promise<Readonly<Record<'frr-each' | 'bird-each', string>>> {
+export async function buildPerNodeConfigs(): Promise<Readonly<Record<'frr-each' | 'bird-each', string>>> {
   const pool = JSON.stringify(IPV6_POOL)
   const frr = replaceOrFail(GUIDE_ROUTER_CONFIGS.frr, /^ bgp listen range .*\n/m, readGuideBlock('frr: each node'))
   const bird = replaceOrFail(
@@ -85,7 +85,7 @@ export const LONG_DRAIN_OPTIONS = { flags: ['--bgp-drain-time=30s'] }
 export const fixture = await BgpFixture.build([...NODES, ...ROUTERS])
 
 /** Returns the guide's objects, with its BGPPeer repeated for each test router's address. */
-function loadGuideObjects(): Manifest[] {
+export function loadGuideObjects(): Manifest[] {
   const objects = parseAllDocuments(readGuideBlock('cluster.yaml')).map((document) => asRecord(document.toJS()))
   return objects.flatMap((object) => {
     if (getNestedString(object, 'kind') !== 'BGPPeer') return [object]
