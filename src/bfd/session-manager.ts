@@ -18,6 +18,7 @@ import {
   type MalformedPacketReason,
 } from './codec.ts'
 import { passesBfdSpoofingCheck } from './fsm.ts'
+import { OldBfdSessionTracker } from './old-session-tracker.ts'
 import { BfdPortMismatchDetector } from './port-mismatch.ts'
 import {
   type BfdSessionConfig,
@@ -56,6 +57,8 @@ export type BfdSessionManagerOptions = Readonly<{
    * by other means that the path has failed.
    */
   onPeerRestart?(name: string, onBroken: () => void): void
+  /** Called when `mayHaveOldSession` has become false for a peer. */
+  onOldSessionGone?: () => void
 }>
 
 /**
@@ -83,6 +86,7 @@ export class BfdSessionManager {
   readonly #options: BfdSessionManagerOptions
   readonly #sockets: BfdSocketPool
   readonly #mismatches: BfdPortMismatchDetector
+  readonly #oldSessions: OldBfdSessionTracker
   readonly #sessionsByKey = new Map<string, SharedBfdSession>()
   readonly #sessionsByPeerName = new Map<string, SharedBfdSession>()
   readonly #drops = new Map<BfdDropReason, number>()
@@ -104,6 +108,7 @@ export class BfdSessionManager {
     this.#options = options
     this.#sockets = new BfdSocketPool(options.fastPath)
     this.#mismatches = new BfdPortMismatchDetector(this.#sockets, options)
+    this.#oldSessions = new OldBfdSessionTracker(options.clock, options.onOldSessionGone)
     options.fastPath.listen({
       onPacket: (arrival) => this.#onPacket(arrival),
       onDetectionTimeout: (id) => this.#withSession(id, (peer) => this.#reportTransition(peer, peer.onDetectTimeout())),
@@ -149,6 +154,12 @@ export class BfdSessionManager {
     return this.#sessionsByPeerName.get(name)?.isUp ?? null
   }
 
+  /** Returns whether the named BGPPeer's router may still have the BFD session of this node's previous speaker. */
+  mayHaveOldSession(name: string): boolean {
+    const peer = this.#sessionsByPeerName.get(name)
+    return peer !== undefined && this.#oldSessions.has(peer)
+  }
+
   /**
    * Returns whether the peer has restarted BFD and will be reported as down unless its session recovers within the
    * grace period.
@@ -182,6 +193,7 @@ export class BfdSessionManager {
     this.#closed = true
 
     this.#retry?.cancel()
+    this.#oldSessions.close()
     for (const timer of this.#closing.values()) timer.cancel()
     this.#cancelRestartGrace([...this.#pendingRestarts.keys()])
 
@@ -208,7 +220,10 @@ export class BfdSessionManager {
       const message = `BFD echo with ${describeBfdPeer(shared.config)} is disabled: ${reason}; using control packets for failure detection`
       log.warn(message, { event: 'bfdNoEcho', bgpPeers: shared.names })
     }
-    return new SharedBfdSession({ fastPath, clock, localId, shared, onEchoUnavailable })
+    const peer = new SharedBfdSession({ fastPath, clock, localId, shared, onEchoUnavailable })
+
+    this.#oldSessions.expectPacket(peer)
+    return peer
   }
 
   /** Applies a new configuration to an existing session. A failure is logged unless it repeats the previous error. */
@@ -329,6 +344,7 @@ export class BfdSessionManager {
     const matched = fastPathId === null ? undefined : this.#findSession(fastPathId)
     if (!matched) {
       this.#mismatches.record(arrival, this.#sessionsByKey.values())
+      if (packet.state === 'Up') this.#onOldSessionPacket(arrival, packet)
       if (!this.#isClosing(fastPathId)) this.#drop('unknownSession')
       return
     }
@@ -345,6 +361,13 @@ export class BfdSessionManager {
     }
 
     this.#reportTransition(peer, peer.onPacket(packet, bytes))
+  }
+
+  #onOldSessionPacket({ from }: BfdReceivedPacket, { desiredMinTxUs }: BfdControlPacket): void {
+    const [sender] = from.address.split('%', 1) // Strips the zone of a link-local address.
+    for (const peer of this.#sessionsByKey.values()) {
+      if (peer.shared.config.address === sender) this.#oldSessions.expectPacket(peer, desiredMinTxUs)
+    }
   }
 
   /**

@@ -13,7 +13,7 @@ import { OperationalError } from '../../lib/errors.ts'
 import type { Log } from '../../lib/log.ts'
 import type { BfdFastPath } from '../../net/bfd-fast-path.ts'
 
-type BfdCallbacks = Pick<BfdSessionManagerOptions, 'onUp' | 'onDown' | 'onPeerRestart'>
+type BfdCallbacks = Pick<BfdSessionManagerOptions, 'onUp' | 'onDown' | 'onPeerRestart' | 'onOldSessionGone'>
 type PeerBfdOptions = Omit<BfdSessionManagerOptions, 'fastPath' | keyof BfdCallbacks> &
   Readonly<{ openFastPath(): BfdFastPath }>
 
@@ -56,6 +56,11 @@ export class BgpPeerBfdManager {
   /** Returns whether the peer's BFD session is Up, or null if it has none. */
   isUp(name: string): boolean | null {
     return this.#sessions?.isUp(name) ?? null
+  }
+
+  /** Returns whether the peer may still have the BFD session of this node's previous speaker. */
+  mayHaveOldSession(name: string): boolean {
+    return this.#sessions?.mayHaveOldSession(name) ?? false
   }
 
   /**

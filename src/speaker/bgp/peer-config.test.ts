@@ -17,6 +17,7 @@ const CONTEXT: BgpPeerContext = {
   neighbor: null,
   bfdUp: null,
   strictStart: false,
+  mayHaveOldBfdSession: false,
   listens: true,
   leaving: null,
 }

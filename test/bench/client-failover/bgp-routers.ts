@@ -46,17 +46,15 @@ const ROUTE_POLLING = { ...SLOW_POLLING, timeoutMs: 2 * E2E_TIMEOUT_MS }
 export const BGP_CONFIGURATION = [
   buildMetallbObject('BGPAdvertisement', 'routed', {}),
   buildMetallbObject('BFDProfile', 'routers', BFD_TIMERS),
-  buildMetallbObject('BFDProfile', 'strict', { ...BFD_TIMERS, strictStart: true }),
   ...buildPeers(false),
 ]
 
-/** Returns a BGPPeer with BFD for each router. Graceful restart comes with `strictStart`, as docs/guides/bgp.md says. */
+/** Returns a BGPPeer with BFD for each router. */
 export function buildPeers(hasGracefulRestart: boolean): Manifest[] {
   const gracefulRestart = { enabled: hasGracefulRestart }
-  const bfdProfile = hasGracefulRestart ? 'strict' : 'routers'
 
   return ROUTER_ADDRESSES.map((peerAddress, index) => {
-    const spec = { myASN: CLUSTER_ASN, peerASN: ROUTER_ASN, peerAddress, bfdProfile, gracefulRestart }
+    const spec = { myASN: CLUSTER_ASN, peerASN: ROUTER_ASN, peerAddress, bfdProfile: 'routers', gracefulRestart }
     return buildMetallbObject('BGPPeer', `router-${index + 1}`, spec, 'v1beta2')
   })
 }
