@@ -22,11 +22,11 @@ export type DaemonKubeClient = Readonly<{ api: KubeApi; namespace: string }>
 export async function createDaemonKubeClient(
   component: DaemonName,
   flags: Readonly<{ kubeconfig: string; namespace: string }>,
-): Promise<DaemonKubeClient> {
+): Promise<DaemonKubeClient & Readonly<{ server: URL }>> {
   const credentials = flags.kubeconfig === '' ? loadInClusterConfig() : await loadKubeconfig(flags.kubeconfig)
 
   const api = createKubeClient(credentials, { userAgent: `metallb-${component}/${VERSION}` })
-  return { api, namespace: flags.namespace || credentials.namespace }
+  return { api, namespace: flags.namespace || credentials.namespace, server: credentials.server }
 }
 
 /** Reads a kubeconfig file. The parser is imported on demand, because a daemon in a Pod does not need it. */

@@ -2,6 +2,8 @@
 /** The daemons' Kubernetes API client: the transport, with credentials from files. It never runs a credential plugin. */
 import { Agent as HttpAgent } from 'node:http'
 import { Agent as HttpsAgent } from 'node:https'
+import { connect } from 'node:net'
+import { urlToHttpOptions } from 'node:url'
 import type { KubeApi } from './api.ts'
 import type { KubeConfig } from './config.ts'
 import { ReloadingCredentials } from './credentials.ts'
@@ -26,6 +28,26 @@ export function createKubeClient(
 ): KubeApi {
   const credentials = createCredentialSource(config)
   return new KubeTransport({ ...options, server: config.server, credentials, connectTimeoutMs: CONNECT_TIMEOUT_MS })
+}
+
+/**
+ * Resolves to whether the API server accepts a new TCP connection and keeps it open for `durationMs`. Even a very slow
+ * server does that. A load balancer without a backend accepts the connection, but then closes it. Never rejects.
+ */
+export function isServerReachable(server: URL, durationMs: number): Promise<boolean> {
+  const port = Number(server.port) || (server.protocol === 'https:' ? 443 : 80)
+  const socket = connect(port, urlToHttpOptions(server).hostname ?? '')
+
+  return new Promise((resolve) => {
+    const finish = (isReachable: boolean) => {
+      socket.destroy()
+      resolve(isReachable)
+    }
+
+    socket.setTimeout(durationMs, () => finish(!socket.connecting))
+    socket.on('error', () => finish(false)).on('close', () => finish(false))
+    socket.resume() // A paused socket would not notice a close that follows data.
+  })
 }
 
 /**
