@@ -111,8 +111,10 @@ test('restoring the last known good configuration omits BGP peers whose password
   started.restoreLastGood(serializeLastGoodConfig(running.lastGood))
   started.reload()
   assert.deepEqual(listPeerPasswords(started), ['n1 more: null', 'n2 more: null'])
+  assert.deepEqual([started.findLostPeer('n1'), started.findLostPeer('n2')], ['one', 'two'])
   applyAndReload(started, [SECRET, buildPeerObject('two', { ...selectNode('n2'), ...withPeerAddress(2) })])
   assert.deepEqual(listPeerPasswords(started), ['n1 more: null', 'n1 one: sesame', 'n2 more: null', 'n2 two: null'])
+  assert.deepEqual([started.findLostPeer('n1'), started.findLostPeer('n2')], [null, null])
 })
 
 test('serializeLastGoodConfig is independent of object order, so that a restart causes no write', () => {

@@ -118,8 +118,11 @@ class Cluster {
     await this.#settle()
   }
 
-  /** Returns the password of each BGPPeer with which a new speaker on the node n1 would start a session. */
-  async readSessionsOfNewSpeaker(): Promise<Record<string, string | null>> {
+  /**
+   * Returns the password of each BGPPeer with which a new speaker on the node n1 would start a session. Asserts that
+   * the speaker would miss only the `lostPeer`, which keeps it from being ready.
+   */
+  async readSessionsOfNewSpeaker(lostPeer: string | null = null): Promise<Record<string, string | null>> {
     const store = new ConfigStore(NAMESPACE)
     const readable = new MemoryApiServer()
     for (const [key, object] of this.#server.objects) {
@@ -136,6 +139,7 @@ class Cluster {
     if (store.getBlockingError({ node: 'n1' }) !== null) store.restoreLastGood(this.#savedConfig)
     const peers = store.reload()?.peers.filter(({ nodes }) => nodes.has('n1')) ?? []
     assert.equal(store.getBlockingError({ node: 'n1' }), null)
+    assert.equal(store.findLostPeer('n1'), lostPeer)
     return Object.fromEntries(peers.map(({ name, password }) => [name, password]))
   }
 
@@ -221,15 +225,38 @@ test('new speakers and controllers keep a password that was only ever valid besi
   assert.deepEqual(await cluster.readSessionsOfNewSpeaker(), { left: 'left-new', right: 'right-old' })
 })
 
-test('a password that is gone from its Secret and from the copy costs only its own session', async () => {
+const LOSSES: Readonly<Record<string, (cluster: Cluster) => Promise<void>>> = {
+  'its Secret and from the copy': async (cluster) => {
+    await cluster.apply(buildLeftPeer({ name: 'new' }))
+    await cluster.deleteSecrets('left', BGP_PASSWORDS_SECRET_NAME)
+  },
+  'spec.password': async (cluster) => {
+    await cluster.apply(buildPeerObject('left', { peerAddress: '10.0.0.1', password: 'inline' }))
+    await cluster.apply(buildLeftPeer({ name: 'new' }))
+  },
+}
+
+for (const [name, losePassword] of Object.entries(LOSSES)) {
+  test(`a password that is gone from ${name} costs only its own session, and halts a rollout until it is fixed`, async () => {
+    const cluster = await Cluster.start()
+    await losePassword(cluster)
+
+    // Each controller restores the last valid configuration and saves it again.
+    for (let controllers = 0; controllers < 3; controllers++) {
+      assert.deepEqual(await cluster.readSessionsOfNewSpeaker('left'), { right: 'right-old' })
+      await cluster.replaceController()
+    }
+
+    await cluster.apply(buildSecret('new', { password: 'left-new' }))
+    assert.deepEqual(await cluster.readSessionsOfNewSpeaker(), { left: 'left-new', right: 'right-old' })
+  })
+}
+
+test('a new BGPPeer whose Secret is missing does not halt a rollout, because no speaker had its session', async () => {
   const cluster = await Cluster.start()
-  await cluster.apply(buildLeftPeer({ name: 'new' }))
+  await cluster.apply(buildPeerObject('third', { peerAddress: '10.0.0.3', passwordSecret: { name: 'none' } }))
 
-  await cluster.deleteSecrets('left', BGP_PASSWORDS_SECRET_NAME)
-  assert.deepEqual(await cluster.readSessionsOfNewSpeaker(), { right: 'right-old' })
-
-  await cluster.replaceController()
-  assert.deepEqual(await cluster.readSessionsOfNewSpeaker(), { right: 'right-old' })
+  assert.deepEqual(await cluster.readSessionsOfNewSpeaker(), { left: 'left-old', right: 'right-old' })
 })
 
 test('the controller removes the copy of an old password once the new Secret is usable', async () => {

@@ -70,6 +70,13 @@ async function startComponent(program: 'controller' | 'speaker', name: string, p
   return started
 }
 
+/** Returns the conditions of the speaker's readiness, or '' if it is ready. */
+async function fetchNotReadyReasons(): Promise<string> {
+  const response = await fetch(`http://127.0.0.1:${SPEAKER_PORT + 1000}/readyz?verbose`)
+  const conditions = await response.text()
+  return response.ok ? '' : conditions
+}
+
 function buildPasswordSecret(password: string): Manifest {
   const metadata = { name: 'tor-password', namespace: 'metallb-system' }
   return { apiVersion: 'v1', kind: 'Secret', metadata, type: 'kubernetes.io/basic-auth', stringData: { password } }
@@ -137,15 +144,18 @@ test('the BGP session stays up without controllers and without the copied passwo
   assert.deepEqual([router.activeSessions, router.totalSessions], [1, totalSessions])
 })
 
-test('a speaker that starts without the copied passwords reports the pending Secret and connects once a controller runs', async () => {
+test('a speaker that starts without the copied passwords reports the pending Secret, and is ready and connects once a controller runs', async () => {
   await speaker.kill()
   speaker = await startComponent('speaker', 'speaker-b', SPEAKER_PORT)
   const line = await speaker.waitForLog(({ code }) => code === 'secretPending')
   assert.match(line.msg, mention('Secret tor-password'))
   await speaker.waitForLog('ready') // The rest of the configuration is unaffected.
+  assert.match(await fetchNotReadyReasons(), mention('BGPPeer tor'))
+
   const { totalSessions } = router
   controller = await startComponent('controller', 'controller-b', CONTROLLER_PORT)
   await waitUntil(() => router.totalSessions > totalSessions, 'a session of the new speaker', 20_000)
+  await waitUntil(async () => (await fetchNotReadyReasons()) === '', 'the speaker is ready', 20_000)
 })
 
 test('after the Secret is deleted, a new controller reports it, and a new speaker has the last password', async () => {
