@@ -28,7 +28,7 @@ const CONFLICT = {
 const VIEW: SpeakerStateView = {
   node: 'iris1',
   getErrorCount: () => 0,
-  configuration: { model: null, problems: [], listReportedProblems: () => [], updates: 3 },
+  configuration: { model: null, problems: [], listReportedProblems: () => [], findLostPeer: () => null, updates: 3 },
   decisions: (protocol) =>
     protocol === 'bgp'
       ? new Map([['default/web', { fingerprint: '', ips: ['192.0.2.1'], skipReason: {} }]])

@@ -25,7 +25,7 @@ export type SpeakerStateView = Readonly<{
   node: string
   /** Returns the number of errors found in Kubernetes objects so far. */
   getErrorCount(): number
-  configuration: Pick<ConfigStore, 'model' | 'problems' | 'listReportedProblems' | 'updates'>
+  configuration: Pick<ConfigStore, 'model' | 'problems' | 'listReportedProblems' | 'findLostPeer' | 'updates'>
   /**
    * Returns the latest decision per Service key: the announced addresses, or the reason for not announcing. For BGP it
    * covers only the Services that a BGPAdvertisement selects.

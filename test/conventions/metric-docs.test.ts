@@ -63,7 +63,13 @@ function listRegisteredMetrics(daemon: DaemonName | 'control-plane-speaker'): st
     registerFleetMetrics(metrics, { isLeader: failIfCalled, ...stats })
     return describeMetrics(metrics)
   }
-  const configuration = { model: null, problems: [], listReportedProblems: () => [], updates: 3 }
+  const configuration = {
+    model: null,
+    problems: [],
+    listReportedProblems: () => [],
+    findLostPeer: () => null,
+    updates: 3,
+  }
   registerK8sClientMetrics(metrics, { getErrorCount: failIfCalled, configuration })
   if (daemon === 'controller') {
     registerAllocatorMetrics(metrics, {

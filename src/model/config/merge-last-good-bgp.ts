@@ -22,6 +22,8 @@ export type BgpConfigSnapshot = Readonly<{
   unparsable: readonly KubeObject[]
   /** The pools, Nodes and Namespaces at the time of the snapshot. */
   clusterObjects: readonly KubeObject[]
+  /** Objects of a saved snapshot that could not be restored, such as a BGPPeer whose password is gone. */
+  lost?: readonly KubeObject[]
 }>
 
 /** Earlier snapshots of the BGP configuration. Each node uses the newest one that has no error for it. */

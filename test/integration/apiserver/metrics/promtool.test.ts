@@ -16,7 +16,13 @@ import { registerMemberlistMetrics, registerSpeakerMetrics } from '../../../../s
 import { createScratchDirectory } from '../../../framework/apiserver/scratch-directory.ts'
 
 const MAX_INT64 = 2n ** 63n - 1n
-const configuration = { model: null, problems: [], listReportedProblems: () => [], updates: 3 }
+const configuration = {
+  model: null,
+  problems: [],
+  listReportedProblems: () => [],
+  findLostPeer: () => null,
+  updates: 3,
+}
 const SERVICE = 'default/we\\"b\n'
 
 const DROPS = { operation: 1, destination: 0, notAnnounced: 0, notOnInterface: 0, malformed: 0, suspended: 0 }
