@@ -85,12 +85,11 @@ export class Oracle {
     )
   }
 
-  /** A packet that may be forwarded counts as sent to either node, on its own network or on that of the copies. */
+  /** A packet that may be forwarded counts as sent to either node, but only on its own network. */
   #listEquivalentIngresses(ingress: Ingress, packet: SentPacket): readonly Ingress[] {
     if (!this.#mayForward(ingress, packet)) return [ingress]
 
-    const links = [ingress.link, getForwardingLink(this.#scenario, packet.flow.destination)]
-    return NODES.flatMap((node) => links.map((link) => ({ node, link })))
+    return NODES.map((node) => ({ node, link: ingress.link }))
   }
 
   #mayForward({ node, link }: Ingress, { flow, isIcmpError, hasSyn }: SentPacket): boolean {
