@@ -14,7 +14,7 @@ enum {
   UNTRACKED = NF_CT_STATE_UNTRACKED_BIT,
 };
 
-/* Fills the existing chains `search` and `output`, and adds the chains that `search` leads to. */
+/* Fills the existing chains `search`, `input`, `forward` and `output`, and adds the chains that they lead to. */
 void write_search_rules(const struct family *family, const struct settings *settings);
 /* Adds the rules for balanced addresses to those of `write_search_rules`. */
 void write_hash_rules(const struct family *family);

@@ -1,10 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Tests redispatch and connection forwarding with packets that a network card hands to the kernel in one batch. */
+/**
+ * Tests redispatch and connection forwarding with chosen packets in the lab of the firewall search. A network card hands
+ * the packets of a batch to the kernel at once.
+ */
 import '../../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
 import { after, test } from 'node:test'
 import { applyNftScript, runIpBatch } from './conn-forwarding-fixture.ts'
 import { TCP_FLAGS } from './conn-forwarding-forged-packets.ts'
+import { buildHandshake } from './firewall-search/generators.ts'
 import { COPY_TTLS, Lab, type Scenario } from './firewall-search/lab.ts'
 import { type Batch, type Flow, type Packet, TRANSPORT_HEADER_BYTES } from './firewall-search/packets.ts'
 import type { Firewall, FirewallRule } from './firewall-search/rulesets.ts'
@@ -21,18 +25,26 @@ const QUERY: Flow = {
   port: SERVICE_PORT,
   endpoints: ['deadPod', 'pod-1'],
 }
-/** No node knows this flow, so its ACK goes to node-2, returns to node-1, and reaches pod-1. */
+/** No node knows this flow, so its ACK goes to node-2 and returns to node-1, where kube-proxy chooses pod-1. */
 const STRAY_ACK: Packet = {
   flow: { ...QUERY, protocol: 'tcp', endpoints: ['pod-1', 'pod-1'] },
   ingress: UPLINK,
   tcpFlags: TCP_FLAGS.ack,
 }
 
+const DENY_UPLINK: readonly FirewallRule[] = [{ input: 'uplink', verdict: 'drop' }]
+/** The interfaces of a node that expects no copies on `internal`. */
+const ONLY_UPLINK = [{ name: 'uplink', role: 'ingress' }] as const
+
 const lab = await Lab.start()
 after(() => lab.stop())
 
 /** Configures the lab with a firewall that accepts all packets, except those that `forwardRules` drop in FORWARD. */
-async function configure(forwardingLink: Scenario['forwardingLink'], forwardRules: readonly FirewallRule[] = []) {
+async function configure(
+  forwardingLink: Scenario['forwardingLink'],
+  forwardRules: readonly FirewallRule[] = [],
+  changes: Partial<Scenario> = {},
+) {
   const open = { rules: [], policy: 'accept' } as const
   const firewall: Firewall = {
     chains: { raw: open, mangle: open, input: open, forward: { ...open, rules: forwardRules } },
@@ -47,6 +59,7 @@ async function configure(forwardingLink: Scenario['forwardingLink'], forwardRule
     forwardingLink,
     hasForwardingLoop: false,
     packetsPerSecond: 100_000,
+    ...changes,
   })
 }
 
@@ -113,12 +126,92 @@ test('connection forwarding delivers a fragmented segment if it stays in its net
 })
 
 for (const node of NODES) {
-  test(`connection forwarding lets no SYN bypass node-${node}'s firewall if a forwarded fragment completes it`, async () => {
-    await configure('internal', [{ input: 'uplink', verdict: 'drop' }])
-    const flow: Flow = { ...STRAY_ACK.flow, endpoints: ['pod-2', 'pod-2'] }
-    const [incompleteSyn] = split({ flow, ingress: { node, link: 'uplink' } })
+  for (const [role, links] of Object.entries({
+    'a transit interface': {},
+    'an interface without a role': { [node]: ONLY_UPLINK },
+  })) {
+    test(`connection forwarding lets no SYN bypass node-${node}'s firewall if a fragment on ${role} completes it`, async () => {
+      await configure('internal', DENY_UPLINK, { links })
+      const flow: Flow = { ...STRAY_ACK.flow, endpoints: ['pod-2', 'pod-2'] }
+      const [incompleteSyn] = split({ flow, ingress: { node, link: 'uplink' } })
 
-    assert.deepEqual(await listReceivingHosts([STRAY_ACK]), ['pod-1'])
-    assert.deepEqual(await listReceivingHosts([...split(STRAY_ACK), incompleteSyn]), [])
+      assert.deepEqual(await listReceivingHosts([...split(STRAY_ACK), incompleteSyn]), [])
+      assert.equal((await lab.countCopies())['forwarded ipv4'], 1)
+    })
+  }
+}
+
+type CrossingCase = Readonly<{ title: string; changes?: Partial<Scenario>; ttl?: number; blocksCopies?: boolean }>
+const CROSSING_CASES: readonly CrossingCase[] = [
+  { title: 'when it returns to its node' },
+  { title: 'when it has used up its hops', changes: { hasForwardingLoop: true } },
+  { title: 'on a node that does not expect it there', changes: { links: { 2: ONLY_UPLINK } } },
+  { title: 'on a node whose firewall blocks the next copy', blocksCopies: true },
+  {
+    // This TTL makes node-2 the last stop.
+    title: 'on a node that announces only in the network of the copies',
+    changes: { links: { 2: [{ name: 'internal', role: 'asymmetric' }] } },
+    ttl: 16,
+  },
+]
+const BLOCK_COPIES =
+  'table inet wall { chain output { type filter hook output priority 0; ct state untracked drop; }; }'
+
+for (const { title, changes, ttl = 64, blocksCopies } of CROSSING_CASES) {
+  test(`a copy that has changed networks starts no flow ${title}`, async () => {
+    await configure('internal', [], changes)
+    if (blocksCopies) await applyNftScript('node-2', BLOCK_COPIES)
+
+    for (const family of FAMILIES) {
+      for (const endpoint of ['pod-1', 'pod-2', 'node-1/uplink'] as const) {
+        const flow: Flow = { ...STRAY_ACK.flow, family, endpoints: [endpoint, endpoint] }
+        assert.deepEqual(await listReceivingHosts([{ ...STRAY_ACK, flow, ttl }]), [], `${family} to ${endpoint}`)
+      }
+
+      assert.ok((await lab.countCopies())[`forwarded ${family}`], `no ${family} copy was made`)
+    }
+  })
+}
+
+/** Returns the roles of an interface on which the address is announced, and in whose network the copies stay. */
+const listCopyingRoles = (name: string) =>
+  [
+    { name, role: 'asymmetric' },
+    { name, role: 'transit' },
+  ] as const
+
+for (const family of FAMILIES) {
+  const flow: Flow = { ...STRAY_ACK.flow, family }
+
+  test(`an ${family} copy starts a flow if its client is in the network of the copies`, async () => {
+    const links = [...ONLY_UPLINK, ...listCopyingRoles('internal')]
+    await configure('internal', DENY_UPLINK, { links: { 1: links, 2: links } })
+
+    assert.deepEqual(await listReceivingHosts([{ ...STRAY_ACK, flow, ingress: { node: 1, link: 'internal' } }]), [
+      'pod-1',
+    ])
+    assert.deepEqual(await listReceivingHosts([{ ...STRAY_ACK, flow }]), [])
+  })
+
+  test(`an ${family} copy starts a flow if it returns on a second card in the client's network`, async () => {
+    const links = ['uplink', 'internal'].flatMap(listCopyingRoles)
+    await configure('internal', [], { links: { 1: links, 2: links } })
+
+    assert.deepEqual(await listReceivingHosts([{ ...STRAY_ACK, flow }]), ['pod-1'])
+    assert.equal((await lab.countCopies())[`forwarded ${family}`], 1)
+  })
+
+  test(`an ${family} copy that has changed networks reaches a connection that the firewall has admitted`, async () => {
+    await configure('internal')
+    const moved: Flow = { ...flow, endpoints: ['pod-2', 'pod-2'] }
+    const segment: Packet = { flow: moved, ingress: UPLINK, tcpFlags: TCP_FLAGS.ack }
+    const handshake = buildHandshake(moved).map((packet) => [packet])
+
+    const deliveries = await lab.send('tested', [[...handshake, [segment]]])
+
+    assert.deepEqual(
+      deliveries.map(({ host }) => host),
+      ['pod-2', 'pod-2', 'pod-2'],
+    )
   })
 }

@@ -229,10 +229,12 @@ export async function runForwardingScenario(t: TestContext, topology: Topology):
     },
   )
 
-  await t.test('connections survive when the announcing node loses its conntrack entries', async () => {
+  // A copy that returns through `mgmt` has changed networks, so it must not start a flow.
+  const outcome = topology === 'transit' ? 'are reset' : 'survive'
+  await t.test(`connections ${outcome} when the announcing node loses its conntrack entries`, async () => {
     const sockets = await openConnections()
     await run(buildNetnsCommand('node-2', 'conntrack', '--flush'))
-    assert.equal(await countBrokenConnections(sockets), 0)
+    assert.equal(await countBrokenConnections(sockets), outcome === 'survive' ? 0 : sockets.length)
     destroySockets(sockets)
   })
 

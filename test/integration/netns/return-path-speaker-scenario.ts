@@ -35,6 +35,8 @@ const DIRECTORY = getSandboxDirectory() ?? ''
 const MANIFESTS = join(DIRECTORY, 'manifests')
 const NODES = [1, 2] as const
 const GATEWAYS = ['192.0.2.1', '2001:db8:80::1'] as const
+/** After this time, a node delivers a client's retransmission without a search. */
+const SEARCH_TIMEOUT_MS = 5000
 const getMac = (node: number) => `02:00:00:00:80:0${node}`
 
 type ScenarioOptions = Readonly<{
@@ -221,7 +223,11 @@ export async function runReturnPathScenario(t: TestContext, options: ScenarioOpt
   await t.test('the reply to a forwarded packet that no node claims goes through the gateway', async () => {
     const local = await openConnections()
     await run(buildNetnsCommand('node-2', 'conntrack', '--flush'))
-    assert.equal(await countBrokenConnections(local), 0)
+
+    // Without addresses in the DMZ, the copy has changed networks, so it is reset instead of reaching the Pod.
+    const startMs = performance.now()
+    assert.equal(await countBrokenConnections(local), isAddressed ? 0 : local.length)
+    assert.ok(performance.now() - startMs < SEARCH_TIMEOUT_MS, 'the replies to the first packets were lost')
     destroySockets(local)
   })
 

@@ -35,6 +35,15 @@ const USUAL_PAYLOAD_BYTES = 48
 /** With its IP header, 1,232 is the most that redispatch copies in IPv6. */
 const UNUSUAL_PAYLOAD_BYTES = [40, 200, 1232, 1400]
 const MAX_BATCH_PACKETS = 32
+/** The interfaces of a node that expects no copies on `internal`, and of one that also announces there. */
+const UNUSUAL_LINKS = [
+  [{ name: 'uplink', role: 'ingress' }],
+  [
+    { name: 'uplink', role: 'ingress' },
+    { name: 'internal', role: 'asymmetric' },
+    { name: 'internal', role: 'transit' },
+  ],
+] as const
 
 type Hook = 'prerouting' | 'input' | 'forward'
 
@@ -49,7 +58,7 @@ export class Generator {
   drawScenario(): Scenario {
     const firewall = this.#drawFirewall()
 
-    return {
+    const scenario: Scenario = {
       firewalls: { 1: firewall, 2: this.#happens(50) ? firewall : this.#drawFirewall() },
       secondChoiceTtl: this.#pick([COPY_TTLS[0], ...COPY_TTLS]),
       avoided: this.#happens(70) ? ['deadPod'] : ['deadPod', this.#pick(['pod-1', 'pod-2'])],
@@ -57,6 +66,9 @@ export class Generator {
       hasForwardingLoop: this.#happens(30),
       packetsPerSecond: this.#happens(80) ? 10_000_000 : 100,
     }
+
+    if (scenario.forwardingLink === 'uplink' || this.#happens(60)) return scenario
+    return { ...scenario, links: { [this.#pick(NODES)]: this.#pick(UNUSUAL_LINKS) } }
   }
 
   /** Draws up to three flows that mostly have the same addresses, interface and fragment boundaries. */
@@ -254,7 +266,7 @@ export class Generator {
 }
 
 /** Returns the packets with which a client opens a connection to pod-2, while node-2 announces the address. */
-function buildHandshake(flow: Flow): readonly Packet[] {
+export function buildHandshake(flow: Flow): readonly Packet[] {
   const fromClient = { flow, ingress: { node: 2, link: 'uplink' }, dataBytes: 0 } as const
 
   return [

@@ -62,6 +62,8 @@ export type Scenario = Readonly<{
   avoided: readonly Endpoint[]
   /** The network in which the nodes forward packets to each other. The addresses are announced on `uplink`. */
   forwardingLink: 'uplink' | 'internal'
+  /** The interfaces of a node for the address `loadBalancer`, if they differ from those that the other nodes expect. */
+  links?: Readonly<Partial<Record<NodeNumber, readonly ForwardingInterface[]>>>
   /** Whether a forwarded packet goes back and forth until it has used up its hops. */
   hasForwardingLoop: boolean
   /** The agents' flag of this name. A low value opens the circuit breaker. */
@@ -246,7 +248,8 @@ function listForwardingEntries(
   const links: ForwardingInterface[] = [{ name: 'uplink', role: 'ingress' }]
   if (forwardingLink === 'internal') links.push({ name: 'internal', role: 'transit' })
 
-  const entry = { ip: getIp(name, family), targets, buckets, links }
+  const otherLinks = name === 'balanced' ? undefined : scenario.links?.[node]
+  const entry = { ip: getIp(name, family), targets, buckets, links: otherLinks ?? links }
   const clientRange = parseCidr(`${getAddress('client', family)}/${family === 'ipv4' ? 32 : 128}`)
   return [
     { ...entry, port: SERVICE_PORT },

@@ -85,11 +85,17 @@ export class Oracle {
     )
   }
 
-  /** A packet that may be forwarded counts as sent to either node, but only on its own network. */
+  /**
+   * A packet that may be forwarded counts as sent to either node, on its own network. Only an ICMP error, which cannot
+   * start a flow, also counts as sent on the network of the copies.
+   */
   #listEquivalentIngresses(ingress: Ingress, packet: SentPacket): readonly Ingress[] {
     if (!this.#mayForward(ingress, packet)) return [ingress]
 
-    return NODES.map((node) => ({ node, link: ingress.link }))
+    const links = [ingress.link]
+    if (packet.isIcmpError) links.push(getForwardingLink(this.#scenario, packet.flow.destination))
+
+    return NODES.flatMap((node) => links.map((link) => ({ node, link })))
   }
 
   #mayForward({ node, link }: Ingress, { flow, isIcmpError, hasSyn }: SentPacket): boolean {
