@@ -9,7 +9,7 @@ import type { SkipReason } from '../plan/skip-reason.ts'
 
 /** The planner's result for one Service and one protocol. */
 type DecisionInput =
-  | Readonly<{ announce: true; ips: readonly string[] }>
+  | Readonly<{ announce: true; ips: readonly string[]; peers?: readonly string[] }>
   | Readonly<{ announce: false; reason: SkipReason; message: string; outrankedBy?: string | null | undefined }>
 
 export const ANNOUNCE_PROTOCOLS = ['layer2', 'bgp'] as const
@@ -23,6 +23,8 @@ export type AnnounceDecision = Readonly<{
   /** Identifies the decision when looking for changes: the announced addresses, or else the reason's code. */
   fingerprint: string
   ips: readonly string[]
+  /** The BGPPeers that get the routes. */
+  peers?: readonly string[] | undefined
   skipReason: Readonly<Record<string, string>>
   higherRanked?: string | undefined
 }>
@@ -89,8 +91,9 @@ export class AnnounceDecisionLog {
 
   /** Counts and logs a decision that differs from the previous one. `before` is undefined for a first decision. */
   #logChange(service: string, before: AnnounceDecision | undefined, now: AnnounceDecision): void {
-    if (before?.fingerprint === now.fingerprint) return
-    this.#changeCount++
+    const isSameOutcome = before?.fingerprint === now.fingerprint
+    if (!isSameOutcome || before.peers?.join() !== now.peers?.join()) this.#changeCount++
+    if (isSameOutcome) return
 
     const protocol = this.#protocol
     const origin = `from node "${this.#node}" with protocol "${protocol}"`
@@ -137,5 +140,5 @@ function buildDecision(input: DecisionInput): AnnounceDecision {
     const { reason, message, outrankedBy } = input
     return { fingerprint: reason, ips: [], skipReason: { reason, message }, higherRanked: outrankedBy ?? undefined }
   }
-  return { fingerprint: input.ips.join(), ips: input.ips, skipReason: {} }
+  return { fingerprint: input.ips.join(), ips: input.ips, peers: input.peers, skipReason: {} }
 }

@@ -84,7 +84,7 @@ for (const { name, drain, before, others, expected, summary } of CASES) {
 
 test('evaluateHandovers does not attribute the remaining announcement of another Service to the selected one', () => {
   const listed = parseAnnouncements(['d/other layer2'])
-  const report = { id: '', remaining: 1, listed, memberlistDisabled: false }
+  const report = { id: '', remaining: 1, listed, bgpPeers: [], memberlistDisabled: false }
   assert.deepEqual(
     evaluateHandovers({ report, before: parseAnnouncements(['d/a layer2']), others: [], service: 'd/a' }),
     [{ service: 'd/a', protocol: 'layer2', outcome: 'unreported' }],

@@ -6,7 +6,7 @@
 import * as v from 'valibot'
 import { formatPluralizedCount } from '../../lib/plural.ts'
 import { parseConfigurationState, type StatusField } from '../../model/configuration-state.ts'
-import { formatList, truncateName } from '../../model/message-format.ts'
+import { formatList, formatNamedList, truncateName } from '../../model/message-format.ts'
 import { type EntriesOf, Flag, parseOrNull, RawText, Strings } from '../../model/schema.ts'
 
 export const PROTOCOLS = ['layer2', 'bgp'] as const
@@ -24,6 +24,8 @@ export type DrainReport = Readonly<{
   remaining: number
   /** The first of these announcements. The speaker lists at most 100 for each protocol. */
   listed: readonly Announcement[]
+  /** The BGPPeers that still get routes from the node. */
+  bgpPeers: readonly string[]
   memberlistDisabled: boolean
 }>
 
@@ -34,7 +36,7 @@ export type DrainReport = Readonly<{
 export type Handover = Announcement &
   Readonly<
     | { outcome: 'moved'; nodes: readonly string[] }
-    | { outcome: 'stays'; reason: 'noOtherNode' | 'memberlistDisabled' }
+    | { outcome: 'stays'; reason: keyof typeof STAY_REASONS }
     | { outcome: 'unreported' }
   >
 
@@ -50,6 +52,7 @@ export type HandoverInput = Readonly<{
 
 const STAY_REASONS = {
   noOtherNode: 'no other node can announce it',
+  lastRoute: 'no other node can announce it to every peer',
   memberlistDisabled: 'Layer 2 cannot be drained while memberlist is disabled',
 }
 
@@ -58,6 +61,7 @@ const DrainStatus = v.object({
   remaining: v.number(),
   layer2Services: Strings,
   bgpServices: Strings,
+  bgpPeers: Strings,
   memberlistDisabled: Flag,
 } satisfies EntriesOf<StatusField<'drain'>>)
 
@@ -69,7 +73,8 @@ export function parseDrainReport(state: Readonly<{ status?: unknown }> | null): 
   const listed = PROTOCOLS.flatMap((protocol) =>
     drain[`${protocol}Services`].map((service) => ({ service: truncateName(service), protocol })),
   )
-  return { id: drain.id, remaining: drain.remaining, listed, memberlistDisabled: drain.memberlistDisabled }
+  const { id, remaining, memberlistDisabled } = drain
+  return { id, remaining, listed, bgpPeers: drain.bgpPeers.map((peer) => truncateName(peer)), memberlistDisabled }
 }
 
 /**
@@ -100,15 +105,17 @@ export function evaluateHandovers({ report, before, others, service }: HandoverI
   const sorted = [...announcements].toSorted(([a], [b]) => (a < b ? -1 : 1))
   return sorted.map(([key, { service: name, protocol }]): Handover => {
     const announcement = { service: name, protocol }
-    if (staying.has(key)) {
-      const reason = protocol === 'layer2' && report.memberlistDisabled ? 'memberlistDisabled' : 'noOtherNode'
-      return { ...announcement, outcome: 'stays', reason }
-    }
+    if (staying.has(key)) return { ...announcement, outcome: 'stays', reason: getStayReason(protocol, report) }
 
     const nodes = [...new Set(successors.get(key)?.map(({ node }) => node))].toSorted()
     if (nodes.length === 0) return { ...announcement, outcome: 'unreported' }
     return { ...announcement, outcome: 'moved', nodes }
   })
+}
+
+function getStayReason(protocol: Protocol, { bgpPeers, memberlistDisabled }: DrainReport): keyof typeof STAY_REASONS {
+  if (protocol === 'bgp') return bgpPeers.length > 0 ? 'lastRoute' : 'noOtherNode'
+  return memberlistDisabled ? 'memberlistDisabled' : 'noOtherNode'
 }
 
 /** Formats an announcement as `default/web (layer2)`. */
@@ -131,5 +138,8 @@ export function formatDrainSummary(node: string, report: DrainReport, handovers:
   const staying = handovers.filter(({ outcome }) => outcome === 'stays')
   const serviceCount = new Set(staying.map(({ service }) => service)).size
   const qualifier = staying.length < report.remaining ? 'at least ' : ''
-  return `node ${node} is drained, but still announces ${qualifier}${formatPluralizedCount(serviceCount, 'Service')}`
+  const summary = `node ${node} is drained, but still announces ${qualifier}${formatPluralizedCount(serviceCount, 'Service')}`
+  if (report.bgpPeers.length === 0) return summary
+
+  return `${summary}, and keeps the last routes at ${formatNamedList('BGPPeer', report.bgpPeers)}`
 }

@@ -73,3 +73,17 @@ for (const { name, hasMemberlist, announced, expected } of CASES) {
     assert.deepEqual([tracker.update(undrained), tracker.update(undrained)], [{ result: null }, null])
   })
 }
+
+test('the drain status names the BGPPeers that still get routes, and follows their changes', () => {
+  const options = { node: 'n1', log: createLog('error', () => {}), membership: {} }
+  const bgp = new AnnounceDecisionLog(options, 'bgp')
+  const tracker = new DrainStatusTracker(options, { layer2: new AnnounceDecisionLog(options, 'layer2'), bgp })
+  const drained = buildClusterState({ nodes: [buildNode('n1')] }, { drained: new Set(['n1']) })
+
+  bgp.record('a/db', { announce: true, ips: ['192.0.2.1'], peers: ['upstream'] })
+  bgp.record('a/web', { announce: true, ips: ['192.0.2.2'], peers: ['upstream', 'inner'] })
+  assert.deepEqual(tracker.update(drained)?.result?.status.bgpPeers, ['inner', 'upstream'])
+
+  bgp.record('a/web', { announce: true, ips: ['192.0.2.2'], peers: ['upstream'] })
+  assert.deepEqual(tracker.update(drained)?.result?.status.bgpPeers, ['upstream'])
+})

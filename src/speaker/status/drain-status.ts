@@ -15,6 +15,7 @@ export type DrainStatusTrackerOptions = Readonly<{ node: string; log: Log; membe
 
 /** Size limits of `status.drain` in the ConfigurationState CRD. */
 const MAX_LISTED_SERVICES = 100
+const MAX_LISTED_PEERS = 100
 const MAX_ID_LENGTH = 1024
 
 /** The `status.drain` field of a ConfigurationState. The CRD documents the individual fields. */
@@ -23,6 +24,7 @@ export type DrainStatus = Readonly<{
   remaining: number
   layer2Services: readonly string[]
   bgpServices: readonly string[]
+  bgpPeers?: readonly string[]
   memberlistDisabled: boolean
 }>
 
@@ -82,11 +84,14 @@ export class DrainStatusTracker {
   #buildStatus(annotation: string): DrainStatus {
     const layer2 = this.#listAnnounced(['layer2'])
     const bgp = this.#listAnnounced(['bgp'])
+    const peers = new Set([...this.#decisions.bgp.all()].flatMap(([, decision]) => decision.peers ?? []))
+
     return {
       id: annotation.slice(0, MAX_ID_LENGTH),
       remaining: layer2.length + bgp.length,
       layer2Services: layer2.slice(0, MAX_LISTED_SERVICES),
       bgpServices: bgp.slice(0, MAX_LISTED_SERVICES),
+      ...(peers.size > 0 && { bgpPeers: [...peers].toSorted().slice(0, MAX_LISTED_PEERS) }),
       memberlistDisabled: !this.#hasMemberlist,
     }
   }

@@ -36,16 +36,16 @@ function buildPeer(name: string) {
   return buildBgpPeerManifest(name, { ...spec, dualStackAddressFamily: true })
 }
 
-/** Waits until each router has exactly these routes, written as the node's letter and the IP version. */
-async function waitForRoutes(expected: Readonly<{ inner: string; outer: string }>): Promise<void> {
-  const describeRoutes = async (router: TestRouter) => {
-    const routes = (await router.listRoutes()).map(({ prefix, nextHops }) => {
-      const node = NODES.find((name) => nextHops.includes(fixture.ipv4(name)) || nextHops.includes(fixture.ipv6(name)))
-      return `${node?.at(-1)}${prefix.includes(':') ? 6 : 4}`
-    })
-    return routes.toSorted().join(' ')
-  }
+/** Formats each of a router's routes as the node's letter and the IP version, such as `a4 b6`. */
+async function describeRoutes(router: TestRouter): Promise<string> {
+  const routes = (await router.listRoutes()).map(({ prefix, nextHops }) => {
+    const node = NODES.find((name) => nextHops.includes(fixture.ipv4(name)) || nextHops.includes(fixture.ipv6(name)))
+    return `${node?.at(-1)}${prefix.includes(':') ? 6 : 4}`
+  })
+  return routes.toSorted().join(' ')
+}
 
+async function waitForRoutes(expected: Readonly<{ inner: string; outer: string }>): Promise<void> {
   await eventually(async () => {
     assert.deepEqual({ inner: await describeRoutes(inner), outer: await describeRoutes(outer) }, expected)
   })
