@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { buildClusterState, buildNode } from '../../../test/framework/builders/plan/cluster-state-fixture.ts'
 import { createLog } from '../../lib/log.ts'
+import { computeSessionId } from '../../plan/last-routes.ts'
 import { AnnounceDecisionLog, type AnnounceProtocol } from '../announce-decision-log.ts'
 import { DrainStatusTracker } from './drain-status.ts'
 
@@ -54,7 +55,7 @@ for (const { name, hasMemberlist, announced, expected } of CASES) {
     }
     for (const protocol of ['layer2', 'bgp'] as const) {
       for (const key of announced[protocol] ?? []) {
-        decisions[protocol].record(key, { announce: true, ips: ['192.0.2.1'] })
+        decisions[protocol].record(key, { announce: true, ips: ['192.0.2.1'], peers: ['tor'] })
       }
     }
     const tracker = new DrainStatusTracker(options, decisions)
@@ -64,7 +65,14 @@ for (const { name, hasMemberlist, announced, expected } of CASES) {
     const remaining = layer2.length + bgp.length
     assert.deepEqual(tracker.update(drained)?.result, {
       message: `node n1 is drained${expected}`,
-      status: { id: '', remaining, layer2Services: layer2, bgpServices: bgp, memberlistDisabled: !hasMemberlist },
+      status: {
+        id: '',
+        remaining,
+        layer2Services: layer2,
+        bgpServices: bgp,
+        ...(bgp.length > 0 && { bgpPeers: ['tor'] }),
+        memberlistDisabled: !hasMemberlist,
+      },
     })
 
     assert.equal(tracker.update(drained), null)
@@ -86,4 +94,17 @@ test('the drain status names the BGPPeers that still get routes, and follows the
 
   bgp.record('a/web', { announce: true, ips: ['192.0.2.2'], peers: ['upstream'] })
   assert.deepEqual(tracker.update(drained)?.result?.status.bgpPeers, ['upstream'])
+})
+
+test('the drain status does not count a Service whose only router is down, until that session is up', () => {
+  const options = { node: 'n1', log: createLog('error', () => {}), membership: {} }
+  const bgp = new AnnounceDecisionLog(options, 'bgp')
+  const tracker = new DrainStatusTracker(options, { layer2: new AnnounceDecisionLog(options, 'layer2'), bgp })
+  const drained = buildClusterState({ nodes: [buildNode('n1')] }, { drained: new Set(['n1']) })
+  const liveBgpSessions = new Map([['n1', new Set([computeSessionId('inner', 'ipv4')])]])
+
+  bgp.record('a/web', { announce: true, ips: ['192.0.2.1'], peers: ['outer'] })
+
+  assert.equal(tracker.update({ ...drained, liveBgpSessions })?.result?.status.remaining, 0)
+  assert.equal(tracker.update(drained)?.result?.status.remaining, 1)
 })

@@ -7,6 +7,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { Log } from '../../lib/log.ts'
 import { formatList } from '../../model/message-format.ts'
+import { computeSessionId } from '../../plan/last-routes.ts'
 import type { ClusterState } from '../../plan/planner-input.ts'
 import { ANNOUNCE_PROTOCOLS, type AnnounceDecisionLog, type AnnounceProtocol } from '../announce-decision-log.ts'
 
@@ -39,6 +40,8 @@ export class DrainStatusTracker {
   readonly #decisions: Readonly<Record<AnnounceProtocol, AnnounceDecisionLog>>
   #result: DrainResult | null = null
   #fingerprint = ''
+  /** The node's BGP sessions that work. It is undefined if all of them do, or none. */
+  #liveSessions: ReadonlySet<number> | undefined
 
   constructor(
     { node, log, membership }: DrainStatusTrackerOptions,
@@ -64,10 +67,12 @@ export class DrainStatusTracker {
       return wasReported ? { result: null } : null
     }
 
-    // Listing the Services is expensive, so it is skipped while the annotation and all decisions are unchanged.
+    // Listing the Services is expensive, so it is skipped while the annotation, the sessions and all decisions are
+    // unchanged.
+    this.#liveSessions = cluster.liveBgpSessions?.get(this.#node)
     const annotation = cluster.model.nodes.get(this.#node)?.drain ?? ''
     const changeCounts = ANNOUNCE_PROTOCOLS.map((protocol) => this.#decisions[protocol].changeCount)
-    const fingerprint = [annotation, ...changeCounts].join()
+    const fingerprint = [annotation, ...changeCounts, ...(this.#liveSessions ?? [])].join()
     if (fingerprint === this.#fingerprint) return null
     this.#fingerprint = fingerprint
 
@@ -84,7 +89,7 @@ export class DrainStatusTracker {
   #buildStatus(annotation: string): DrainStatus {
     const layer2 = this.#listAnnounced(['layer2'])
     const bgp = this.#listAnnounced(['bgp'])
-    const peers = new Set([...this.#decisions.bgp.all()].flatMap(([, decision]) => decision.peers ?? []))
+    const peers = new Set([...this.#listLivePeersByService().values()].flat())
 
     return {
       id: annotation.slice(0, MAX_ID_LENGTH),
@@ -122,6 +127,22 @@ export class DrainStatusTracker {
   }
 
   #listAnnounced(protocols: readonly AnnounceProtocol[]): readonly string[] {
-    return [...new Set(protocols.flatMap((protocol) => this.#decisions[protocol].listAnnounced()))].toSorted()
+    const services = protocols.flatMap((protocol) =>
+      protocol === 'bgp' ? [...this.#listLivePeersByService().keys()] : this.#decisions.layer2.listAnnounced(),
+    )
+    return [...new Set(services)].toSorted()
+  }
+
+  /** Omits the Services whose routers are all down, because nothing is lost when this node stops announcing them. */
+  #listLivePeersByService(): ReadonlyMap<string, readonly string[]> {
+    const isLive = (peer: string) =>
+      (['ipv4', 'ipv6'] as const).some((family) => this.#liveSessions?.has(computeSessionId(peer, family)) ?? true)
+
+    const peersByService = new Map<string, readonly string[]>()
+    for (const [key, { peers = [] }] of this.#decisions.bgp.all()) {
+      const livePeers = peers.filter(isLive)
+      if (livePeers.length > 0) peersByService.set(key, livePeers)
+    }
+    return peersByService
   }
 }
