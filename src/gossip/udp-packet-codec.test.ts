@@ -12,6 +12,7 @@ import {
 import { decodeHex, encodeHex } from '../net/mac-and-hex.ts'
 import { decodeGossipMessage, encodeGossipMessage } from './codec.ts'
 import { decrypt } from './crypto.ts'
+import { getSendKey } from './keyring.ts'
 import { compressLzw } from './lzw.ts'
 import type { GossipDropReason, GossipMessage } from './messages.ts'
 import { MsgpackWriter } from './msgpack.ts'
@@ -72,7 +73,9 @@ for (const { rows, envelope } of [
       const bytes = decodeHex(hex)
       const messages = decodeOrFail(bytes, envelope)
       assert.equal(formatTypes(messages), KINDS[name])
-      const plain = envelope.key ? decrypt(bytes, { key: envelope.key, additional: new Uint8Array(0) }) : bytes
+      const plain = envelope.key
+        ? decrypt(bytes, { key: getSendKey(envelope.key), additional: new Uint8Array(0) })
+        : bytes
       const options = { crc: plain?.[0] === 12, nonce: bytes.slice(1, 13) }
       assert.equal(encodeHex(encodeGossipPacket(messages.map(encodeGossipMessage), envelope, options)), hex)
     })

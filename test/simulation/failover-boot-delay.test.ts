@@ -9,7 +9,12 @@ import { IDLE_BGP_ANNOUNCER } from '../framework/builders/speaker/connection-for
 import { FAST_DETECTOR, SimSpeakerCluster, type SpeakerNodeSettings } from '../framework/fake/speaker-cluster.ts'
 import type { SimSpeakerNode } from '../framework/fake/speaker-node.ts'
 
-const AFTER_BOOT = { ...FAST_DETECTOR, electionOptions: { bootDelay: { onEnd() {} } } }
+const BOOT_TIME_MS = Date.UTC(2027, 0, 1)
+const afterBootAt = (bootTimeMs: number) => ({
+  ...FAST_DETECTOR,
+  electionOptions: { bootDelay: { bootTimeMs, onEnd() {} } },
+})
+const AFTER_BOOT = afterBootAt(BOOT_TIME_MS)
 /** The time in which the other nodes learn of a change, and release an address. */
 const GOSSIP_MS = 1000
 
@@ -42,7 +47,10 @@ test('a node that has booted takes its addresses back after 30 s, and none goes 
   const owners = listOwners(cluster)
   const onEnd = mock.fn()
 
-  const node = await reboot(cluster, 0, { ...FAST_DETECTOR, electionOptions: { bootDelay: { onEnd } } })
+  const node = await reboot(cluster, 0, {
+    ...FAST_DETECTOR,
+    electionOptions: { bootDelay: { bootTimeMs: BOOT_TIME_MS, onEnd } },
+  })
   const findings = watchFindings(node)
   const record = cluster.startRecording()
   await cluster.advance(BOOT_DELAY_MS - GOSSIP_MS)
@@ -189,3 +197,33 @@ async function measureStartMs(settings: SpeakerNodeSettings): Promise<number> {
 test('speakers that boot together answer as early as without the boot delay', async () => {
   assert.ok((await measureStartMs(AFTER_BOOT)) <= (await measureStartMs(FAST_DETECTOR)))
 })
+
+for (const { name, waitedMs, bootTimeMs, waitsAgain } of [
+  {
+    name: 'does not wait again after the delay',
+    waitedMs: 2 * BOOT_DELAY_MS,
+    bootTimeMs: BOOT_TIME_MS + 10,
+    waitsAgain: false,
+  },
+  { name: 'waits if its predecessor was still waiting', waitedMs: 5000, bootTimeMs: BOOT_TIME_MS, waitsAgain: true },
+  {
+    name: 'waits after another boot',
+    waitedMs: 2 * BOOT_DELAY_MS,
+    bootTimeMs: BOOT_TIME_MS + 65_000,
+    waitsAgain: true,
+  },
+]) {
+  test(`a new speaker Pod ${name}`, async () => {
+    const cluster = await SimSpeakerCluster.startAll({ nodes: 3 }, FAST_DETECTOR)
+    const predecessor = await reboot(cluster, 0, AFTER_BOOT)
+    await cluster.advance(waitedMs)
+
+    await cluster.terminate(predecessor)
+    await cluster.advance(5000)
+    const successor = await cluster.restart(0, afterBootAt(bootTimeMs))
+    await cluster.advance(2 * GOSSIP_MS)
+
+    assert.equal(cluster.listOwnedAddresses(successor).length === 0, waitsAgain)
+    assert.equal(watchFindings(successor).length > 0, waitsAgain)
+  })
+}

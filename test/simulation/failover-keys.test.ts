@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Tests speakers with different memberlist keys in simulated time. They form two memberlists (split brain), both
- * announce, and all log the cause.
+ * Tests memberlist keys in simulated time. Speakers with different keys form two memberlists (split brain), both
+ * announce, and all log the cause. A key that changes under running speakers splits nothing.
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { KEY_OVERLAP_MS, Keyring } from '../../src/gossip/keyring.ts'
 import { DETECTOR_GRACE_MS } from '../../src/speaker/membership/config.ts'
 import { SimSpeakerCluster, type SpeakerNodeSettings } from '../framework/fake/speaker-cluster.ts'
 
@@ -45,4 +46,58 @@ test('speakers with the same key form one memberlist and detect a crash within t
   await cluster.advance(DETECTOR_GRACE_MS + 1_000)
   assert.ok(record.stop().maxUnansweredMs <= DETECTOR_GRACE_MS + 410)
   assert.deepEqual([cluster.findOwnershipViolations(), cluster.countLogEvents('memberlistKeyMismatch')], [[], 0])
+})
+
+const NEW_KEY = new Uint8Array(32).fill(8)
+
+/** Starts three speakers with the key of CLUSTER_KEY, each in a keyring of its own. */
+async function startWithKeyrings() {
+  const cluster = new SimSpeakerCluster({ nodes: 3 })
+  const keyrings = Array.from({ length: 3 }, () => new Keyring(CLUSTER_KEY.key, cluster.clock))
+  await cluster.start(keyrings.map((key) => ({ key })))
+  await cluster.advance(10_000)
+  return { cluster, keyrings }
+}
+
+test('no address moves or gets a second announcer while the speakers get a new key 45 s apart', async () => {
+  const { cluster, keyrings } = await startWithKeyrings()
+  const listOwned = () => cluster.nodes.map((node) => cluster.listOwnedAddresses(node))
+  const ownedBefore = listOwned()
+
+  for (let elapsedMs = 0; elapsedMs < 3 * KEY_OVERLAP_MS; elapsedMs += 1000) {
+    keyrings[elapsedMs / 45_000]?.replace(NEW_KEY)
+    await cluster.advance(1000)
+    assert.deepEqual(listOwned(), ownedBefore, `after ${elapsedMs} ms`)
+  }
+
+  assert.equal(cluster.countLogEvents('memberlistKeyMismatch'), 0)
+})
+
+test('a speaker that restarts with the new key joins those that still send with the old one, and is monitored by BFD', async () => {
+  const { cluster, keyrings } = await startWithKeyrings()
+  for (const keyring of keyrings) keyring.replace(NEW_KEY)
+
+  await cluster.terminate(cluster.getNode(2))
+  const restarted = await cluster.restart(2, { key: NEW_KEY })
+  await cluster.advance(10_000)
+  assert.deepEqual([cluster.findOwnershipViolations(), cluster.countLogEvents('memberlistKeyMismatch')], [[], 0])
+  assert.notDeepEqual(cluster.listOwnedAddresses(restarted), [])
+
+  const record = cluster.startRecording()
+  cluster.crash(restarted)
+  await cluster.advance(DETECTOR_GRACE_MS + 1_000)
+  assert.ok(record.stop().maxUnansweredMs <= DETECTOR_GRACE_MS + 410)
+  assert.deepEqual(cluster.findOwnershipViolations(), [])
+})
+
+test('a speaker with the old key cannot join after a key change has ended', async () => {
+  const { cluster, keyrings } = await startWithKeyrings()
+  for (const keyring of keyrings) keyring.replace(NEW_KEY)
+  await cluster.terminate(cluster.getNode(2))
+  await cluster.advance(2 * KEY_OVERLAP_MS)
+
+  await cluster.restart(2, CLUSTER_KEY)
+  await cluster.advance(10_000)
+
+  assert.deepEqual(cluster.getNode(0).membership.view()?.speakers.size, 2)
 })

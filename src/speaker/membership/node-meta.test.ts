@@ -56,6 +56,11 @@ const VECTORS: Readonly<{ name: string; fields: Partial<SpeakerMetadata>; hex: s
     hex: '4d6201 01 0001 00 03 0002 0000 1d 0006 01a2b3c4d5e6',
   },
   {
+    name: 'the time of a boot whose delay has ended',
+    fields: { waitedBootTimeMs: 0x01a2_b3c4_d5e6 },
+    hex: '4d6201 01 0001 00 03 0002 0000 21 0006 01a2b3c4d5e6',
+  },
+  {
     name: 'live BGP sessions',
     fields: { liveBgpSessions: new Set([1, 0xffee_ddcc]) },
     hex: '4d6201 01 0001 00 03 0002 0000 1e 0008 00000001 ffeeddcc',

@@ -185,25 +185,29 @@ const ROUTER_AND_IMAGE_ROUND: ScenarioRound = {
 }
 
 /** Patches the Secret with the memberlist key, and restarts only one speaker. */
-async function changeKeyOnOneNode(admin: AdminShellFixture, patch: object): Promise<void> {
-  await admin.mustRun(`${KUBECTL_METALLB_SYSTEM} patch secret memberlist -p '${JSON.stringify(patch)}'`)
+/** Lets only the speaker of node-2 mount a Secret. A new key in the common Secret would reach all speakers. */
+async function mountKeyOnOneNode(admin: AdminShellFixture, secretName: string): Promise<void> {
+  const volumes = [{ name: 'memberlist', secret: { secretName } }]
+  const spec = { updateStrategy: { type: 'OnDelete', rollingUpdate: null }, template: { spec: { volumes } } }
+  await admin.mustRun(`${KUBECTL_METALLB_SYSTEM} patch daemonset speaker -p '${JSON.stringify({ spec })}'`)
   await restartSpeaker(admin, 'node-2')
 }
 
 function createMemberlistKeyRound(): ScenarioRound {
-  let originalKey = ''
-
   const scenario: MistakeScenario = {
     name: 'status reports a memberlist key that was changed on only one node',
     async prepare(admin) {
-      const line = `${KUBECTL_METALLB_SYSTEM} get secret memberlist -o 'jsonpath={.data.secretkey}'`
-      originalKey = (await admin.mustRun(line)).trim()
+      await admin.mustRun(`${KUBECTL_METALLB_SYSTEM} create secret generic other-key --from-literal=secretkey=other`)
     },
-    inject: (admin) => changeKeyOnOneNode(admin, { stringData: { secretkey: 'another memberlist key' } }),
+    inject: (admin) => mountKeyOnOneNode(admin, 'other-key'),
     finding: { code: 'speakerUnreachable', cause: 'KeyMismatch', contains: [mention('Restart', 'old key')] },
     // The new speaker defers to the other speakers for ten seconds.
     verify: (admin) => admin.waitForOutput('kubectl metallb explain svc web', mention('separate memberlist')),
-    repair: (admin) => changeKeyOnOneNode(admin, { data: { secretkey: originalKey } }),
+    async repair(admin) {
+      await mountKeyOnOneNode(admin, 'memberlist')
+      const patch = JSON.stringify({ spec: { updateStrategy: { type: 'RollingUpdate' } } })
+      await admin.mustRun(`${KUBECTL_METALLB_SYSTEM} patch daemonset speaker -p '${patch}'`)
+    },
   }
   return { name: 'mistakes with the memberlist key', scenarios: [scenario] }
 }

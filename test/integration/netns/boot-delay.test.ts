@@ -2,6 +2,7 @@
 /** Tests the boot delay with real speakers, one of which has the uptime of a node that has just booted. */
 import '../../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
+import { rmSync } from 'node:fs'
 import { test } from 'node:test'
 import { BOOT_DELAY_MS } from '../../../src/speaker/membership/boot-delay.ts'
 import { monotonicMs } from '../../framework/netns/arp-claim-log.ts'
@@ -11,7 +12,7 @@ import { startSpeakerCluster } from './failover-setup.ts'
 
 const BOOT_DELAY_LOG = /"code":"bootDelay"/
 
-test('a speaker waits for 30 s after a boot, and does not wait again after a crash', async () => {
+test('a speaker waits for 30 s after a boot, and does not wait again in a new Pod or after a crash', async () => {
   const flags = [FAST_DETECTOR_FLAG]
   const { fixture, prober, owner } = await startSpeakerCluster({ flags })
 
@@ -37,9 +38,17 @@ test('a speaker waits for 30 s after a boot, and does not wait again after a cra
   for (const ip of prober.ips) assert.ok(!prober.record.listClaimants(ip, duringDelay).has(owner), ip)
   assert.equal(first.findLogLines(BOOT_DELAY_LOG).length, 1)
 
-  await killSpeaker()
-  const second = await startSpeaker()
+  first.signal('SIGTERM')
+  await first.waitForExit()
+  rmSync(fixture.getRunDirectory('node-1'), { recursive: true })
+  const inNewPod = await startSpeaker()
   await prober.waitForSoleOwner(owner)
 
-  assert.deepEqual(second.findLogLines(BOOT_DELAY_LOG), [])
+  assert.deepEqual(inNewPod.findLogLines(BOOT_DELAY_LOG), [])
+
+  await killSpeaker()
+  const afterCrash = await startSpeaker()
+  await prober.waitForSoleOwner(owner)
+
+  assert.deepEqual(afterCrash.findLogLines(BOOT_DELAY_LOG), [])
 })
