@@ -83,6 +83,7 @@ export class BfdMeshSessions {
   /** Mesh peers by node name. `runner` is null if the local socket cannot reach the peer's address. */
   readonly #peers = new Map<string, Readonly<{ peer: MeshPeer; runner: BfdSessionRunner | null }>>()
   readonly #names = new Map<FastPathId, string>()
+  #key: Uint8Array | null
   #closed = false
 
   /**
@@ -91,6 +92,7 @@ export class BfdMeshSessions {
    */
   constructor(options: MeshSessionsOptions) {
     this.#options = options
+    this.#key = options.key
     this.#socket = options.fastPath.openSocket(options.local, { ttl: SEND_TTL })
     options.fastPath.listen({
       onPacket: (arrival) => this.#onPacket(arrival),
@@ -116,6 +118,18 @@ export class BfdMeshSessions {
       const runner = this.#openSession(peer)
       this.#peers.set(peer.name, { peer, runner })
     }
+  }
+
+  /**
+   * Replaces the memberlist key, and opens all sessions again with it. They end with AdminDown, which is no failure,
+   * and return once the other speaker has changed its key too.
+   */
+  changeKey(key: Uint8Array): void {
+    const peers = Array.from(this.#peers.values(), ({ peer }) => peer)
+
+    this.#key = key
+    this.set([])
+    this.set(peers)
   }
 
   /** Returns whether the BFD session with the named speaker is Up, which implies a packet within the detection time. */
@@ -175,13 +189,13 @@ export class BfdMeshSessions {
 
   /** Opens the BFD session with another speaker. Logs a warning and returns null if that fails. */
   #openSession({ name, address, port, instanceId: remoteInstanceId }: MeshPeer): BfdSessionRunner | null {
-    const { fastPath, intervalMs, multiplier, log, key, random } = this.#options
+    const { fastPath, intervalMs, multiplier, log, random } = this.#options
     const intervalUs = Math.round(intervalMs * 1000)
     const timers = { desiredMinTxUs: intervalUs, requiredMinRxUs: intervalUs, detectMult: multiplier }
 
     const discriminatorsInUse = new Set([...this.#peers.values()].map((other) => other.runner?.session.localId))
     const localId = allocateDiscriminator(random(), discriminatorsInUse)
-    const auth = deriveBfdAuthKeys(key, this.#options.instanceId, remoteInstanceId)
+    const auth = deriveBfdAuthKeys(this.#key, this.#options.instanceId, remoteInstanceId)
     // The source port is not checked, because the address and the authentication tag are sufficient.
     const peer = { to: { address, port }, remotePort: null, discriminator: localId, minTtl: ANY_TTL, auth }
 

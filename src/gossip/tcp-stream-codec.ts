@@ -9,7 +9,8 @@
  *   message    ping, ack, error, push/pull, user           codec.ts
  */
 import { decodeGossipMessage, decodePushPullHeader, decodeUserMessageHeader } from './codec.ts'
-import { decrypt, ENCRYPTION_OVERHEAD_BYTES, encrypt } from './crypto.ts'
+import { ENCRYPTION_OVERHEAD_BYTES, encrypt } from './crypto.ts'
+import { decryptReceived, getSendKey, type MemberlistKey } from './keyring.ts'
 import { type GossipMessage, type MalformedGossip, MESSAGE_TYPE_CODES } from './messages.ts'
 import { MsgpackScanner, MsgpackWriter } from './msgpack.ts'
 import { encodeLabelHeader, type GossipWireConfig, unwrapCompressed, wrapCompressed } from './udp-packet-codec.ts'
@@ -55,7 +56,7 @@ export function encodeGossipStream(
     header[0] = MESSAGE_TYPE_CODES.encrypt
     header.writeUInt32BE(bytes.length + ENCRYPTION_OVERHEAD_BYTES, 1)
     const additional = Buffer.concat([header, Buffer.from(envelope.label)])
-    bytes = Buffer.concat([header, encrypt(bytes, { key: envelope.key, additional }, options)])
+    bytes = Buffer.concat([header, encrypt(bytes, { key: getSendKey(envelope.key), additional }, options)])
   }
 
   if (envelope.label === '' || options.isResponse) return bytes
@@ -253,7 +254,7 @@ export class GossipStreamReader {
   }
 
   /** Decrypts and decodes a frame: a type byte, a 32-bit length and the ciphertext. Returns null if it is partial. */
-  #readEncrypted(bytes: Uint8Array, key: Uint8Array): GossipMessage | MalformedGossip | null {
+  #readEncrypted(bytes: Uint8Array, key: MemberlistKey): GossipMessage | MalformedGossip | null {
     if (bytes.length < FRAME_HEADER_BYTES) return null
     const length = new DataView(bytes.buffer, bytes.byteOffset).getUint32(1)
     if (length > this.#maxBytes) return { malformed: 'tooLarge' }
@@ -261,7 +262,7 @@ export class GossipStreamReader {
 
     const header = bytes.subarray(0, FRAME_HEADER_BYTES)
     const additional = Buffer.concat([header, Buffer.from(this.#envelope.label)])
-    const plain = decrypt(bytes.subarray(FRAME_HEADER_BYTES, FRAME_HEADER_BYTES + length), { key, additional })
+    const plain = decryptReceived(bytes.subarray(FRAME_HEADER_BYTES, FRAME_HEADER_BYTES + length), key, additional)
     return plain ? this.#decode(plain) : { malformed: 'notDecrypted' }
   }
 

@@ -12,17 +12,18 @@
 import assert from 'node:assert/strict'
 import { crc32 } from 'node:zlib'
 import { decodeGossipMessage } from './codec.ts'
-import { decrypt, ENCRYPTION_OVERHEAD_BYTES, encrypt } from './crypto.ts'
+import { ENCRYPTION_OVERHEAD_BYTES, encrypt } from './crypto.ts'
+import { decryptReceived, getSendKey, type MemberlistKey } from './keyring.ts'
 import { compressLzw, decompressLzw } from './lzw.ts'
 import { type GossipDropReason, type GossipMessage, type MalformedGossip, MESSAGE_TYPE_CODES } from './messages.ts'
 import { decodeMsgpackMap, MsgpackWriter } from './msgpack.ts'
 
 /**
- * Encryption, label and compression settings that all members of a cluster share. `key` has 16, 24 or 32 bytes, or is
- * null to disable encryption. An empty `label` means no label.
+ * Encryption, label and compression settings that all members of a cluster share. `key` is null to
+ * disable encryption. An empty `label` means no label.
  */
 export type GossipWireConfig = Readonly<{
-  key: Uint8Array | null
+  key: MemberlistKey | null
   label: string
   compress: boolean
   verifyIncoming: boolean
@@ -81,7 +82,7 @@ export function encodeGossipPacket(
 
   if (options.crc) bytes = addChecksum(bytes)
   if (envelope.key && envelope.verifyOutgoing) {
-    bytes = encrypt(bytes, { key: envelope.key, additional: Buffer.from(envelope.label) }, options)
+    bytes = encrypt(bytes, { key: getSendKey(envelope.key), additional: Buffer.from(envelope.label) }, options)
   }
 
   return envelope.label === '' ? bytes : Buffer.concat([encodeLabelHeader(envelope.label), bytes])
@@ -174,7 +175,7 @@ function stripLabel(bytes: Uint8Array, label: string): Uint8Array | MalformedGos
 function decryptPacket(bytes: Uint8Array, envelope: GossipWireConfig): Uint8Array | MalformedGossip {
   if (!envelope.key) return bytes
 
-  const plain = decrypt(bytes, { key: envelope.key, additional: Buffer.from(envelope.label) })
+  const plain = decryptReceived(bytes, envelope.key, Buffer.from(envelope.label))
   if (plain) return plain
   if (!envelope.verifyIncoming) return bytes
 

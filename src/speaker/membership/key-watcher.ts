@@ -1,0 +1,36 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Follows the file with the memberlist key, so that the key can change while the speakers run. */
+import { watchFile } from 'node:fs'
+import { join } from 'node:path'
+import { getSendKey, Keyring } from '../../gossip/keyring.ts'
+import { runInBackground } from '../../lib/background-task.ts'
+import { systemClock } from '../../lib/clock.ts'
+import { OperationalError } from '../../lib/errors.ts'
+import type { Log } from '../../lib/log.ts'
+import { type MemberlistConfig, readSecretKey, SECRET_KEY_FILE } from './config.ts'
+
+/** The file is polled, because a busy node may have no inotify instance left. */
+const POLL_INTERVAL_MS = 1000
+
+/** Returns the configuration with a keyring that takes each new key from the file in `directory`. */
+export function watchMemberlistKey(config: MemberlistConfig, directory: string, log: Log): MemberlistConfig {
+  if (!config.key) return config
+
+  const keyring = new Keyring(getSendKey(config.key), systemClock)
+  keyring.onSwitch(() => log.info('sending with the new memberlist key', { event: 'memberlistKeyChanged' }))
+
+  const reload = async () => {
+    try {
+      const key = await readSecretKey(directory)
+      const hasChanged = key && keyring.replace(key)
+      if (hasChanged) log.info('accepting a new memberlist key beside the old one', { event: 'memberlistKeyAccepted' })
+    } catch (thrown) {
+      if (!(thrown instanceof OperationalError)) throw thrown
+      log.warn(`${thrown.message}; keeping the current key`)
+    }
+  }
+
+  const options = { interval: POLL_INTERVAL_MS, persistent: false }
+  watchFile(join(directory, SECRET_KEY_FILE), options, () => runInBackground('reading the memberlist key', reload()))
+  return { ...config, key: keyring }
+}
