@@ -3,11 +3,10 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { RunDirectory } from '../../server/run-directory.ts'
+import { type BootRecord, isSameBoot } from '../membership/boot-delay.ts'
 
 /** A speaker that starts later than this after the boot finds the Pod network running. */
 export const MAX_UPTIME_MS = 300_000
-/** The time of a boot is computed from two clocks, so two readings differ slightly. */
-const BOOT_TIME_TOLERANCE_MS = 1000
 /** This file holds the time of the last boot whose delay has ended, in milliseconds since the Unix epoch. */
 const FILE_NAME = 'boot-delay-ended'
 
@@ -16,18 +15,17 @@ type Now = Readonly<{ uptimeMs: number; wallMs: number }>
 
 /**
  * Returns null if the speaker needs no boot delay, because the boot was long ago or an earlier speaker has already
- * waited since this boot. Otherwise it returns `onEnd`, which records the end of the delay. Never throws, because a
- * missing record only makes a restarted speaker wait again.
+ * waited since this boot. Never throws, because a missing record only makes a restarted speaker wait again.
  */
-export function prepareBootDelay(directory: RunDirectory, { uptimeMs, wallMs }: Now): { onEnd(): void } | null {
+export function prepareBootDelay(directory: RunDirectory, { uptimeMs, wallMs }: Now): BootRecord | null {
   if (uptimeMs > MAX_UPTIME_MS) return null
-  if (!directory.usable) return { onEnd() {} }
+
+  const bootTimeMs = Math.round(wallMs - uptimeMs)
+  if (!directory.usable) return { bootTimeMs, onEnd() {} }
 
   const path = join(directory.path, FILE_NAME)
-  const bootTimeMs = wallMs - uptimeMs
-  const hasWaited = Math.abs(readBootTimeMs(path) - bootTimeMs) < BOOT_TIME_TOLERANCE_MS
-
-  return hasWaited ? null : { onEnd: () => writeBootTime(path, bootTimeMs) }
+  const hasWaited = isSameBoot(readBootTimeMs(path), bootTimeMs)
+  return hasWaited ? null : { bootTimeMs, onEnd: () => writeBootTime(path, bootTimeMs) }
 }
 
 function readBootTimeMs(path: string): number {

@@ -11,16 +11,30 @@ import type { SilentLinkDetector } from './silent-link.ts'
 import type { SpeakerList } from './speaker-list.ts'
 
 export const BOOT_DELAY_MS = 30_000
+/** The time of a boot is computed from two clocks, so two readings differ slightly. */
+const BOOT_TIME_TOLERANCE_MS = 1000
 
-export type BootDelayOptions = Readonly<{
-  node: string
-  speakerList: Pick<SpeakerList, 'reannouncer' | 'updateMetadata' | 'view'>
-  silentLink: Pick<SilentLinkDetector, 'hasStartedApart'>
-  clock: Clock
-  log: Log
+/** The boot after which this speaker waits. */
+export type BootRecord = Readonly<{
+  /** Milliseconds since the Unix epoch. */
+  bootTimeMs: number
   /** Called when the delay is over, or has turned out to be needless. */
   onEnd(): void
 }>
+
+/** Returns whether two readings of a boot's time, in milliseconds since the Unix epoch, mean the same boot. */
+export function isSameBoot(aMs: number, bMs: number): boolean {
+  return Math.abs(aMs - bMs) < BOOT_TIME_TOLERANCE_MS
+}
+
+export type BootDelayOptions = BootRecord &
+  Readonly<{
+    node: string
+    speakerList: Pick<SpeakerList, 'formerMetadata' | 'reannouncer' | 'updateMetadata' | 'view'>
+    silentLink: Pick<SilentLinkDetector, 'hasStartedApart'>
+    clock: Clock
+    log: Log
+  }>
 
 /** Publishes the boot delay of this node in its memberlist metadata, and reports it as a finding. */
 export class BootDelay {
@@ -52,6 +66,16 @@ export class BootDelay {
     speakerList.updateMetadata({ bootDelayEndMs: this.#endMs })
   }
 
+  /**
+   * Ends the delay if the previous speaker of this node has already waited since this boot. A new Pod has an empty run
+   * directory, but the other speakers still know what its predecessor published. Call it after joining them.
+   */
+  endIfAlreadyWaited(): void {
+    const { speakerList, bootTimeMs } = this.#options
+    const waitedBootTimeMs = speakerList.formerMetadata?.waitedBootTimeMs
+    if (waitedBootTimeMs && isSameBoot(waitedBootTimeMs, bootTimeMs)) this.#end()
+  }
+
   /** Marks the first plan as complete. The delay ends at once if no other speaker announces, as when all nodes boot. */
   markStarted(): void {
     if (!this.#timer) return
@@ -76,7 +100,7 @@ export class BootDelay {
 
   #end(): void {
     this.close()
-    this.#options.speakerList.updateMetadata({ bootDelayEndMs: undefined })
+    this.#options.speakerList.updateMetadata({ bootDelayEndMs: undefined, waitedBootTimeMs: this.#options.bootTimeMs })
     this.#report([])
     this.#options.onEnd()
   }

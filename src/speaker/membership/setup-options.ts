@@ -9,7 +9,7 @@ import type { SocketFactory } from '../../net/socket-interfaces.ts'
 import type { HealthCheckRunnerOptions } from '../health-checks/runner.ts'
 import type { FailbackDelay } from '../layer2/failback.ts'
 import type { ProbeSenderAddressPolicy } from '../layer2/probe-sender-policy.ts'
-import type { BootDelayOptions } from './boot-delay.ts'
+import type { BootRecord } from './boot-delay.ts'
 import type { MemberlistConfig } from './config.ts'
 import type { SpeakerDiscovery, SpeakerDiscoveryOptions } from './discovery.ts'
 import type { MemberlistLinkOptions } from './memberlist-link.ts'
@@ -33,7 +33,7 @@ export type SpeakerMembershipOptions = Readonly<{
   /** Value of --l2-failback. By default, failback is immediate. */
   failback?: FailbackDelay
   /** Null or absent if the node needs no boot delay. */
-  bootDelay?: Pick<BootDelayOptions, 'onEnd'> | null
+  bootDelay?: BootRecord | null
   /** Value of --prefer-ready-endpoints, true by default. */
   prefersReady?: boolean
   /** Whether messages may name the Helm values of the ordinary speaker (true by default). */
