@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Decides which nodes take part in the load balancing of a Service (docs/concepts/load-balancing.md), and from when. */
+/** Decides which nodes take part in the load balancing of a Service (docs/guides/load-balancing.md), and from when. */
 import { isDeepStrictEqual } from 'node:util'
 import type { Endpoint } from '../../model/service/endpoint-slice.ts'
 import { hasTcpPort, type SpeakerCachedService } from '../../model/service/service.ts'

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Distributes the buckets of a balanced address over nodes (docs/concepts/load-balancing.md). The results depend only on
+ * Distributes the buckets of a balanced address over nodes (docs/guides/load-balancing.md). The results depend only on
  * names and weights, so the speakers need no agreement protocol.
  */
 import { hash } from 'node:crypto'
