@@ -97,7 +97,7 @@ test('no request reaches a returning cluster that is kept away as the guide show
   await setSessionsOfA('down')
   await clients.waitForCluster(b)
 
-  // The booting cluster refuses probes, and c may notice that before b does: see docs/reference/limits.md.
+  // The booting cluster refuses probes, and c may notice that before b does: see docs/dev/design/multi-cluster.md.
   await clients.assertServedOnlyBy([b, c], async () => {
     await a.powerOn()
     await pollUntil(tryDrainA, () => 'fleet drain does not exit with 0', TIMEOUT_MS)

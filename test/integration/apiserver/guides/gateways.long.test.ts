@@ -41,8 +41,7 @@ const GUIDE = readFileSync(join(import.meta.dirname, '../../../../docs/guides/ga
 const [ANNOTATED = '', ADDRESSED = '', POOL = ''] = [...GUIDE.matchAll(/^```yaml\n(.*?)^```$/gms)].map(
   ([, text]) => text,
 )
-const LIMITS = readFileSync(join(import.meta.dirname, '../../../../docs/reference/limits.md'), 'utf8')
-const [LB_CLASS = ''] = /--lb-class=none,[^`]+/.exec(LIMITS) ?? []
+const [LB_CLASS = ''] = /--lb-class=none,[^`]+/.exec(GUIDE) ?? []
 
 let server: ApiServer
 let tap: EthernetTap
@@ -219,7 +218,7 @@ test("when MetalLB's CRDs prune the pool's Gateway fields, Envoy keeps its addre
   await waitForAnnounced('envoy', '192.0.2.84')
 })
 
-test('the --lb-class flag of limits.md handles both Services without a class and those of NGINX', async () => {
+test('the --lb-class flag of the guide handles both Services without a class and those of NGINX', async () => {
   await restartComponents(3, LB_CLASS)
   await waitForAnnounced('nginx', '192.0.2.64')
   await waitForAnnounced('envoy', '192.0.2.84')
