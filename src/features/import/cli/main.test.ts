@@ -268,7 +268,7 @@ const CASES: readonly ImportCase[] = [
     report: [/default\/web spec.loadBalancerClass: .*Helm value loadBalancerClass/],
   },
   {
-    name: 'names a shared address for which two nodes would answer',
+    name: 'names the Service that is left out if the Services on an address have no common node',
     input: [
       LAN,
       ...['a', 'b'].flatMap((id, at) => [
@@ -283,7 +283,8 @@ const CASES: readonly ImportCase[] = [
         ),
       ]),
     ],
-    report: [/default\/b: shares 10.1.0.10 with default\/a, but another node would answer/],
+    report: [/default\/b: .*shares its address with Services that need other nodes/],
+    status: 1,
   },
   {
     name: "keeps Cilium's pools out of kube-vip's advertisements",

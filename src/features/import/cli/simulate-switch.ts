@@ -59,7 +59,6 @@ export function simulateSwitch(translation: Translation, settings: SwitchSetting
   const kept = services.filter(({ service, addresses }) => {
     return addresses.length > 0 && !changed.has(service.key) && snapshot.services.get(service.key)?.handled
   })
-  noteSplitAddresses(translation, kept, snapshot)
   changes.push(...simulateRecreation(translation, kept, { objects, settings }))
 
   const { model } = loadConfig(objects, { namespace: translation.input.namespace })
@@ -92,24 +91,6 @@ function simulateRecreation(
     const reason = `when the Service is recreated: ${explainChange(translation, before, after)}`
     return { service: before.service.key, from: before.addresses.map(formatIp), to: after.ips, reason }
   })
-}
-
-/** Names the Services whose shared address has two announcers, because each Service has an election of its own. */
-function noteSplitAddresses(translation: Translation, kept: readonly SourceService[], snapshot: StepSnapshot): void {
-  const announcers = new Map<string, Readonly<{ key: string; node: string }>>()
-  for (const { service, root } of kept) {
-    const after = snapshot.services.get(service.key)
-    if (!after) continue
-
-    for (const { ip, node } of snapshot.announcements.getAnnouncements(after).l2) {
-      const first = announcers.get(ip) ?? { key: service.key, node }
-      announcers.set(ip, first)
-      if (first.node === node) continue
-
-      const advice = 'give both the same L2Advertisements, first address and, with the policy Local, Pods'
-      translation.review(root, `shares ${ip} with ${first.key}, but another node would answer for it; ${advice}`)
-    }
-  }
 }
 
 /**
