@@ -37,6 +37,11 @@ const CASES: readonly SelectionCase[] = [
   { name: 'all for a routed address', links: [LAN, WAN], claim: { ip: '198.51.100.1' }, expected: 'all' },
   { name: 'all if no link has an address yet', links: [ETH0, ETH1], expected: 'all' },
   { name: 'both cards in one subnet', links: [LAN, withAddresses(ETH1, '192.0.2.12/24')], expected: ['eth0', 'eth1'] },
+  {
+    name: 'only the longest of two nested prefixes',
+    links: [LAN, withAddresses(ETH1, '192.0.0.1/16')],
+    expected: ['eth0'],
+  },
   { name: 'a macvlan of the card', links: [LAN, WAN, MACVLAN], expected: ['eth0', 'shim'] },
   {
     name: 'the parent of a macvlan in the network',

@@ -50,8 +50,13 @@ export function selectInterfaces(
   if (interfaces !== 'all') return interfaces
 
   const address = parseIp(ip)
-  const inNetwork = networks.flatMap(({ name, network }) => (address && isIpInCidrPrefix(network, address) ? name : []))
-  return inNetwork.length > 0 ? [...new Set([...inNetwork, ...namedInterfaces])].toSorted() : 'all'
+  const matches = networks.filter(({ network }) => address && isIpInCidrPrefix(network, address))
+  if (matches.length === 0) return 'all'
+
+  // As in routing, the address belongs to the most specific of nested networks.
+  const longestBits = Math.max(...matches.map(({ network }) => network.prefixBits))
+  const inNetwork = matches.filter(({ network }) => network.prefixBits === longestBits).map(({ name }) => name)
+  return [...new Set([...inNetwork, ...namedInterfaces])].toSorted()
 }
 
 /** Reports whether a result of `selectInterfaces` includes an interface. */
