@@ -137,7 +137,7 @@ function translateInterfaces(translation: Translation, field: SourceField): read
     if (!literals) {
       translation.drop(
         field,
-        `${quoteUserString(pattern)} is a regular expression, and an L2Advertisement needs names, so it uses all interfaces; list them in its spec.interfaces`,
+        `${quoteUserString(pattern)} is a regular expression, and an L2Advertisement needs names, so it uses the interfaces in the network of each address; if clients use others, list them all in its spec.interfaces`,
       )
       return undefined
     }

@@ -280,7 +280,7 @@ function addL2Advertisements(
     })
     if (names === '') {
       translation.reviewInput(
-        `kube-vip chose the interface itself, and L2Advertisement ${name} uses all interfaces; set its spec.interfaces, because that choice was not compared`,
+        `kube-vip chose the interface itself, and L2Advertisement ${name} uses the interfaces in the network of each address; set its spec.interfaces, because that choice was not compared`,
       )
     }
   }

@@ -297,7 +297,7 @@ const CASES: readonly ImportCase[] = [
       'L2Advertisement kube-vip': 'ipAddressPools: [kube-vip-global]',
       'BGPAdvertisement kube-vip': 'ipAddressPools: [kube-vip-global], peers: [kube-vip-10-0-0-1]',
     },
-    report: [/kube-vip chose the interface itself, and L2Advertisement kube-vip uses all/],
+    report: [/kube-vip chose the interface itself, and L2Advertisement kube-vip uses the interfaces/],
   },
   {
     name: 'says that an address family without advertisements now gets routes',
