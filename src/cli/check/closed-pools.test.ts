@@ -53,6 +53,6 @@ test('check names the Service that would not get its address again', () => {
 
   assert.equal(
     warning?.message,
-    'These selectors match no Namespace, but Service payroll/admin has 203.0.113.1 from this pool. It keeps that address for now, but would not get it again if it were recreated. Label the Namespace payroll, or correct the selectors.',
+    'These selectors match no Namespace, but Service payroll/admin has 203.0.113.1 from this pool. The Service would not get that address again, and loses it once the pool admits only other namespaces. Add payroll to spec.serviceAllocation.namespaces, in the same edit as the namespaces of all other such Services.',
   )
 })

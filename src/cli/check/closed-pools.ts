@@ -25,7 +25,7 @@ export function* checkClosedPools(context: LintContext): Generator<Problem> {
     if (pool?.allocation?.namespaces?.size !== 0 || unknownNamespaces.has(namespace)) continue
 
     const object = objectsByName.get(pool.name)
-    const message = `These selectors match no Namespace, but Service ${key} has ${address} from this pool. It keeps that address for now, but would not get it again if it were recreated. Label the Namespace ${namespace}, or correct the selectors.`
+    const message = `These selectors match no Namespace, but Service ${key} has ${address} from this pool. The Service would not get that address again, and loses it once the pool admits only other namespaces. Add ${namespace} to spec.serviceAllocation.namespaces, in the same edit as the namespaces of all other such Services.`
     if (object) yield buildLintWarning(object, { field: FIELD, code: 'poolNotForService', message })
   }
 }
