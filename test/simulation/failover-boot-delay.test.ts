@@ -227,3 +227,17 @@ for (const { name, waitedMs, bootTimeMs, waitsAgain } of [
     assert.equal(watchFindings(successor).length > 0, waitsAgain)
   })
 }
+
+test('a new speaker Pod does not wait again if its predecessor was restarted after the delay', async () => {
+  const cluster = await SimSpeakerCluster.startAll({ nodes: 3 }, FAST_DETECTOR)
+  const bootDelay = { bootTimeMs: BOOT_TIME_MS, hasWaited: true, onEnd() {} }
+  const predecessor = await reboot(cluster, 0, { ...FAST_DETECTOR, electionOptions: { bootDelay } })
+  await cluster.advance(2 * GOSSIP_MS)
+  assert.notDeepEqual(cluster.listOwnedAddresses(predecessor), [])
+
+  await cluster.terminate(predecessor)
+  const successor = await cluster.restart(0, AFTER_BOOT)
+  await cluster.advance(2 * GOSSIP_MS)
+
+  assert.notDeepEqual(cluster.listOwnedAddresses(successor), [])
+})

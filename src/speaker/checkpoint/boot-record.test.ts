@@ -33,17 +33,17 @@ test('prepareBootDelay asks for another delay until one has ended', (t) => {
   prepareBootDelay(directory, getNow(10))
 
   const second = prepareBootDelay(directory, getNow(20))
-  assert.ok(second)
+  assert.equal(second?.hasWaited, false)
 
   second.onEnd()
-  assert.equal(prepareBootDelay(directory, getNow(60)), null)
+  assert.equal(prepareBootDelay(directory, getNow(60))?.hasWaited, true)
 })
 
 test('prepareBootDelay ignores the record of an earlier boot', (t) => {
   const directory = createDirectory(t)
   prepareBootDelay(directory, getNow(10))?.onEnd()
 
-  assert.ok(prepareBootDelay(directory, getNow(60, 45)))
+  assert.equal(prepareBootDelay(directory, getNow(60, 45))?.hasWaited, false)
 })
 
 for (const directory of [
@@ -53,6 +53,6 @@ for (const directory of [
   test(`prepareBootDelay asks for a delay each time if the run directory is ${directory.usable ? 'gone' : 'unusable'}`, () => {
     prepareBootDelay(directory, getNow(10))?.onEnd()
 
-    assert.ok(prepareBootDelay(directory, getNow(60)))
+    assert.equal(prepareBootDelay(directory, getNow(60))?.hasWaited, false)
   })
 }

@@ -14,18 +14,18 @@ const FILE_NAME = 'boot-delay-ended'
 type Now = Readonly<{ uptimeMs: number; wallMs: number }>
 
 /**
- * Returns null if the speaker needs no boot delay, because the boot was long ago or an earlier speaker has already
- * waited since this boot. Never throws, because a missing record only makes a restarted speaker wait again.
+ * Returns what the run directory says about this boot, or null if the boot was too long ago for a boot delay. Never
+ * throws, because a missing record only makes a restarted speaker wait again.
  */
 export function prepareBootDelay(directory: RunDirectory, { uptimeMs, wallMs }: Now): BootRecord | null {
   if (uptimeMs > MAX_UPTIME_MS) return null
 
   const bootTimeMs = Math.round(wallMs - uptimeMs)
-  if (!directory.usable) return { bootTimeMs, onEnd() {} }
+  if (!directory.usable) return { bootTimeMs, hasWaited: false, onEnd() {} }
 
   const path = join(directory.path, FILE_NAME)
   const hasWaited = isSameBoot(readBootTimeMs(path), bootTimeMs)
-  return hasWaited ? null : { bootTimeMs, onEnd: () => writeBootTime(path, bootTimeMs) }
+  return { bootTimeMs, hasWaited, onEnd: () => writeBootTime(path, bootTimeMs) }
 }
 
 function readBootTimeMs(path: string): number {

@@ -18,6 +18,8 @@ const BOOT_TIME_TOLERANCE_MS = 1000
 export type BootRecord = Readonly<{
   /** Milliseconds since the Unix epoch. */
   bootTimeMs: number
+  /** Whether an earlier process in this Pod has already waited since this boot. */
+  hasWaited?: boolean
   /** Called when the delay is over, or has turned out to be needless. */
   onEnd(): void
 }>
@@ -56,7 +58,11 @@ export class BootDelay {
 
   /** Begins the delay. Call it before the first plan, so that this node claims nothing that it must give up again. */
   begin(): void {
-    const { speakerList, clock } = this.#options
+    const { speakerList, clock, hasWaited } = this.#options
+    if (hasWaited) {
+      this.#end()
+      return
+    }
 
     this.#endMs = clock.wallMs() + BOOT_DELAY_MS
     this.#timer = clock.after(BOOT_DELAY_MS, () => {

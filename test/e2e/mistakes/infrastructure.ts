@@ -184,7 +184,6 @@ const ROUTER_AND_IMAGE_ROUND: ScenarioRound = {
   ],
 }
 
-/** Patches the Secret with the memberlist key, and restarts only one speaker. */
 /** Lets only the speaker of node-2 mount a Secret. A new key in the common Secret would reach all speakers. */
 async function mountKeyOnOneNode(admin: AdminShellFixture, secretName: string): Promise<void> {
   const volumes = [{ name: 'memberlist', secret: { secretName } }]
