@@ -17,6 +17,17 @@ test('ControlPlaneSpeaker wins the clients back from a node that starts just as 
   })
 })
 
+test('ControlPlaneSpeaker leaves the VIP with the two peers that it meets long after its start', async () => {
+  await playHistory(CONTROL_PLANE_SIMULATION, {
+    seed: 7000,
+    setup: { ...THREE_NODES, rejectsProbes: true },
+    events: [
+      { fault: 'startWhileCutOff', afterMs: 2049, durationMs: 42_099, target: 178, variant: 0 },
+      { fault: 'agentHang', afterMs: 675, durationMs: 4283, target: 305, variant: 0 },
+    ],
+  })
+})
+
 test('ControlPlaneSpeaker wins the clients back from the minority, wherever a cluster of five splits', async () => {
   for (let target = 0; target < 5; target++) {
     await playHistory(CONTROL_PLANE_SIMULATION, {
