@@ -63,6 +63,7 @@ function listPeers(node: string, clusterState: ClusterState, endpoints = ENDPOIN
 }
 
 const EDGE = { peers: { inner: 'abc', upstream: 'a' } }
+const UNSELECTED_RACKS = { peers: { t1: 'abc', t2: 'abc' }, down: ['a t2', 'b t1', 'c t1'] }
 const SAME_ROUTER = { address: toIp('192.168.9.9') }
 
 const TOPOLOGY_CASES: readonly (Topology & Readonly<{ name: string; expected: readonly string[] }>)[] = [
@@ -80,6 +81,31 @@ const TOPOLOGY_CASES: readonly (Topology & Readonly<{ name: string; expected: re
   {
     name: 'it is the edge node of one of two racks',
     peers: { t1: 'ab', t2: 'c', upstream: 'a' },
+    expected: ['upstream'],
+  },
+  {
+    name: 'it is the edge node of one of two racks, and its neighbor is off',
+    peers: { t1: 'ab', t2: 'c', upstream: 'a' },
+    fields: { speakers: new Set(['a', 'c']) },
+    expected: ['upstream'],
+  },
+  {
+    name: 'it is the edge node of one of two racks, and its neighbor has no session',
+    peers: { t1: 'ab', t2: 'c', upstream: 'a' },
+    down: ['b t1'],
+    expected: ['upstream'],
+  },
+  { name: 'all nodes try both routers, and only their own answers', ...UNSELECTED_RACKS, expected: [] },
+  {
+    name: 'all nodes try all routers, and two answer it',
+    peers: { t1: 'ab', t2: 'ab', upstream: 'ab' },
+    down: ['a t2', 'b t1', 'b upstream'],
+    expected: ['t1', 'upstream'],
+  },
+  {
+    name: 'it has lost the inner router, and the other edge node has lost the upstream one',
+    peers: { inner: 'abc', upstream: 'ab' },
+    down: ['a inner', 'b upstream'],
     expected: ['upstream'],
   },
   {
@@ -190,6 +216,31 @@ test('planBgp gives a drained node that has closed its sessions the last route o
 
   assert.deepEqual([announce, lastRoutes?.map(({ peer }) => peer)], [false, ['r6']])
 })
+
+test('planBgp keeps the sessions of a drained node open if only they show that it is in another rack', () => {
+  const clusterState = buildState({ ...UNSELECTED_RACKS, fields: DRAINED })
+
+  const { announce, lastRoutes } = planBgp(SERVICE, ENDPOINTS, { clusterState, node: 'a' })
+
+  assert.deepEqual([announce, lastRoutes?.map(({ peer }) => peer)], [false, ['t2']])
+})
+
+const RESTART_CASES = [
+  { name: 'has no session yet', fields: { noBgpSession: new Set(['a']) }, expected: ['outer'] },
+  { name: 'has only a session that gets no route', down: ['a outer'], expected: ['outer'] },
+  { name: 'has no session and is drained', fields: { noBgpSession: new Set(['a']), ...DRAINED }, expected: undefined },
+]
+for (const { name, expected, ...topology } of RESTART_CASES) {
+  test(`planBgp holds ${expected?.length ?? 0} routes of a shared address ready on a node that ${name}`, () => {
+    const state = buildState({ peers: { inner: 'ab', outer: 'ab' }, advertisedTo: ['outer'], ...topology })
+    const other = { service: buildService({ key: 'default/other' }), endpoints: ENDPOINTS }
+    const sharers = new Map([[SERVICE.key, [{ service: SERVICE, endpoints: ENDPOINTS }, other]]])
+
+    const { announce, lastRoutes } = planBgp(SERVICE, ENDPOINTS, { clusterState: { ...state, sharers }, node: 'a' })
+
+    assert.deepEqual([announce, lastRoutes?.map(({ peer }) => peer)], [false, expected])
+  })
+}
 
 test('a node that keeps only a last route gets no share of a balanced address', () => {
   const state = buildState({ ...EDGE, fields: publishForA(true, false) })

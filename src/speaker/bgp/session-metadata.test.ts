@@ -9,9 +9,15 @@ const DOWN = { name: 'spine' }
 const ONLY_TOR = new Set([computeSessionId('tor', 'ipv4')])
 
 const CASES = [
-  { name: 'nothing without peers', sessions: [], noBgpSession: false, liveBgpSessions: undefined },
-  { name: 'nothing if all sessions work', sessions: [UP], noBgpSession: false, liveBgpSessions: undefined },
-  { name: 'only a flag if no session works', sessions: [DOWN], noBgpSession: true, liveBgpSessions: new Set() },
+  { name: 'an empty list without peers', sessions: [], noBgpSession: false, liveBgpSessions: new Set() },
+  { name: 'its sessions even if all of them work', sessions: [UP], noBgpSession: false, liveBgpSessions: ONLY_TOR },
+  { name: 'only a flag if no session works', sessions: [DOWN], noBgpSession: true, liveBgpSessions: undefined },
+  {
+    name: 'nothing if all sessions work and are too many to list',
+    sessions: Array.from({ length: 33 }, (_, index) => ({ ...UP, name: `tor-${index}` })),
+    noBgpSession: false,
+    liveBgpSessions: undefined,
+  },
   {
     name: 'the session that works if another is down',
     sessions: [UP, DOWN],
