@@ -19,9 +19,17 @@ export function computeSessionId(peer: string, family: IpFamily): number {
 }
 
 /** Reports whether a node can send routes of an IP family to a BGPPeer. A session of unknown state counts as up. */
-export function isSessionLive(node: string, peer: string, family: IpFamily, state: ClusterState): boolean {
+function isSessionLive(node: string, peer: string, family: IpFamily, state: ClusterState): boolean {
   if (state.noBgpSession?.has(node)) return false
   return state.liveBgpSessions?.get(node)?.has(computeSessionId(peer, family)) ?? true
+}
+
+/** Returns those of a node's routes that it can send, because their sessions are up. */
+export function selectLiveRoutes(
+  routes: readonly PeerRoute[],
+  { node, clusterState }: PlanContext,
+): readonly PeerRoute[] {
+  return routes.filter(({ peer, route }) => isSessionLive(node, peer, route.prefix.family, clusterState))
 }
 
 /** Builds `ClusterState.liveBgpSessions` for programs that know the sessions from status objects instead of gossip. */
@@ -72,45 +80,67 @@ export function findLastRoutes(
   routes: readonly PeerRoute[],
   search: SuccessorSearch,
 ): Readonly<{ successor: string; lastRoutes: readonly PeerRoute[] }> | null {
-  const { model } = search.clusterState
-  const lastRoutes: PeerRoute[] = []
+  const { clusterState, node } = search
+  const lastRoutes = new Set<PeerRoute>()
   let successor: string | undefined
 
   for (const route of routes) {
-    const peer = model.peers.find(({ name }) => name === route.peer)
-    if (!peer || !findNodesThatMayPeerWith(peer, model).has(search.node)) continue
+    const peer = clusterState.model.peers.find(({ name }) => name === route.peer)
+    if (!peer || !findNodesThatMayPeerWith(peer, clusterState.model).has(node)) continue
 
     const found = findSuccessor(peer, route.route.prefix.family, search)
-    if (found === undefined) lastRoutes.push(route)
-    successor ??= found
+    if (!found) lastRoutes.add(route)
+    successor ??= found?.node
+
+    // A drained node without routes closes its sessions. If only they show its rack, it would then take the route
+    // back. It therefore holds the routes that it cannot send.
+    if (found?.isRackKnownFromSessions) {
+      const liveRoutes = selectLiveRoutes(routes, search)
+      for (const other of routes) if (!liveRoutes.includes(other)) lastRoutes.add(other)
+    }
   }
 
-  return successor === undefined ? null : { successor, lastRoutes }
+  return successor === undefined ? null : { successor, lastRoutes: [...lastRoutes] }
 }
 
-/** Returns a better node that replaces this node's route of an IP family at the peer, or undefined if there is none. */
-function findSuccessor(peer: Peer, family: IpFamily, search: SuccessorSearch): string | undefined {
+/** Returns a better node that replaces this node's route of an IP family at the peer, or null if there is none. */
+function findSuccessor(
+  peer: Peer,
+  family: IpFamily,
+  search: SuccessorSearch,
+): Readonly<{ node: string; isRackKnownFromSessions?: true }> | null {
   const { clusterState, node, ads } = search
   const peers = clusterState.model.peers.filter(
     (other) => supportsFamily(other, family) && ads.some((ad) => doesAdvertisementTargetPeer(ad, other)),
   )
 
-  const sameRouter = peers.filter((other) => isSameRouter(other, peer))
-  const direct = findSender(sameRouter, family, search)
-  if (direct !== undefined) return direct
+  // 1. A better node delivers the route to the same router.
+  const thisRouter = peers.filter((other) => isSameRouter(other, peer))
+  const direct = findSender(thisRouter, family, search)
+  if (direct) return { node: direct }
 
-  // The router of another rack is assumed to lead to the same clients. That does not hold for a node that should send
-  // the route to this router too.
+  // 2. Nothing else replaces the route at an additional router, such as the upstream router of an edge node. A router is
+  // additional if some node is configured for only this node's other routers, whatever the state of that node.
   const ownPeers = peers.filter((other) => isAdvertisedTo(other, node, search))
-  const isOwnRouter = (other: Peer) => ownPeers.some((own) => isSameRouter(own, other))
-  const otherRouters = peers.filter((other) => !isOwnRouter(other))
-  const inOtherRack = findSender(otherRouters, family, search, sameRouter)
-  if (inOtherRack === undefined) return undefined
+  const foreignRouters = peers.filter((other) => !ownPeers.some((own) => isSameRouter(own, other)))
+  const excluded = [...thisRouter, ...foreignRouters]
+  const otherOwnRouters = peers.filter((other) => !excluded.includes(other))
+  const isAdditional = otherOwnRouters.some((own) =>
+    own.nodes.values().some((other) => isAdvertisedToOnly(own, other, search, excluded)),
+  )
+  if (isAdditional) return null
 
-  // If a better node reaches only some of this node's routers, this router is an additional one, such as an upstream
-  // router. Other racks do not replace it.
-  const withFewerRouters = findSender(peers.filter(isOwnRouter), family, search, otherRouters)
-  return withFewerRouters === undefined ? inOtherRack : undefined
+  // 3. The router of another rack is assumed to lead to the same clients.
+  const inOtherRack = findSender(foreignRouters, family, search, thisRouter)
+  if (inOtherRack) return { node: inOtherRack }
+
+  // 4. If the same nodes try several routers and only this one answers, the others belong to other racks.
+  const isLive = ({ name }: Peer) => isSessionLive(node, name, family, clusterState)
+  if (!isLive(peer) || ownPeers.some((own) => otherOwnRouters.includes(own) && isLive(own))) return null
+
+  const silentRouters = otherOwnRouters.filter(({ nodes }) => nodes.symmetricDifference(peer.nodes).size === 0)
+  const behindSilentRouter = findSender(silentRouters, family, search)
+  return behindSilentRouter ? { node: behindSilentRouter, isRackKnownFromSessions: true } : null
 }
 
 /**
@@ -131,8 +161,7 @@ function findSender(
     const isSender = (other: string) =>
       speakers.has(other) &&
       isSessionLive(other, peer.name, family, clusterState) &&
-      isAdvertisedTo(peer, other, search) &&
-      !excludedPeers.some((excluded) => isAdvertisedTo(excluded, other, search)) &&
+      isAdvertisedToOnly(peer, other, search, excludedPeers) &&
       isBetter(other)
 
     const peerNodes = findNodesThatMayPeerWith(peer, model)
@@ -155,6 +184,11 @@ function createHasSessionPredicate(peers: readonly Peer[], family: IpFamily): Pl
 function isAdvertisedTo(peer: Peer, node: string, { ads, clusterState }: SuccessorSearch): boolean {
   if (!findNodesThatMayPeerWith(peer, clusterState.model).has(node)) return false
   return ads.some((ad) => ad.nodes.has(node) && doesAdvertisementTargetPeer(ad, peer))
+}
+
+/** Reports whether a node is configured to send the Service's route to `peer`, and to none of `excluded`. */
+function isAdvertisedToOnly(peer: Peer, node: string, search: SuccessorSearch, excluded: readonly Peer[]): boolean {
+  return isAdvertisedTo(peer, node, search) && !excluded.some((other) => isAdvertisedTo(other, node, search))
 }
 
 /** One router can have several BGPPeers, such as one for each node's sourceAddress. */

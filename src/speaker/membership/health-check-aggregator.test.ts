@@ -14,8 +14,6 @@ function parseResults(text: string): HealthCheckResults {
   return new Map(states)
 }
 
-const NO_EXCEPTIONS = { startingMember: null, noBgpSession: new Set<string>() }
-
 /** Each step has a name, the results of members a and b, the starting member, and the checks that the step affects. */
 const STEPS: Readonly<{
   name: string
@@ -64,7 +62,7 @@ test('HealthCheckAggregator reports which health checks are affected by each upd
   const aggregator = new HealthCheckAggregator()
   for (const { name, a, b, startingMember, expected } of STEPS) {
     const results = { a: parseResults(a), b: parseResults(b) }
-    aggregator.update(new Map(Object.entries(results)), { ...NO_EXCEPTIONS, startingMember })
+    aggregator.update(new Map(Object.entries(results)), startingMember)
     assert.deepEqual(new Set(aggregator.takeChanged()), new Set(expected), name)
   }
 })
@@ -77,10 +75,10 @@ test('HealthCheckAggregator drops the health check results of a speaker that has
       ['a', a],
       ['b', parseResults('80 ill, 81 ok')],
     ]),
-    NO_EXCEPTIONS,
+    null,
   )
   assert.deepEqual([aggregator.get('80/'), aggregator.get('81/')], [new Set(['b']), new Set(['a'])])
-  aggregator.update(new Map([['a', a]]), NO_EXCEPTIONS)
+  aggregator.update(new Map([['a', a]]), null)
   assert.deepEqual(
     [aggregator.isPassed('80/'), aggregator.isPassed('81/'), aggregator.get('81/')],
     [true, false, undefined],

@@ -16,32 +16,16 @@ export class HealthCheckAggregator {
   readonly #membersByCheck = new Map<HealthCheckKey, MembersByResult>()
   readonly #changed = new Set<HealthCheckKey>()
   #startingMember: string | null = null
-  #noBgpSession: ReadonlySet<string> = new Set()
 
   /**
    * Replaces the health check results of all members, keyed by name. `startingMember` has no results yet and must not
-   * take over from a healthy member. `noBgpSession` lists the members that cannot take over routes because they have no
-   * BGP session.
+   * take over from a healthy member.
    */
-  update(
-    members: ReadonlyMap<string, HealthCheckResults>,
-    { startingMember, noBgpSession }: Readonly<{ startingMember: string | null; noBgpSession: ReadonlySet<string> }>,
-  ): void {
+  update(members: ReadonlyMap<string, HealthCheckResults>, startingMember: string | null): void {
     for (const name of this.#resultsByMember.keys()) {
       if (!members.has(name)) this.#updateMember(name, NO_RESULTS)
     }
     for (const [name, states] of members) this.#updateMember(name, states)
-
-    // The BGP sessions decide which members can take over from a member that fails a check. A change of the sessions
-    // therefore affects only the checks that some member fails.
-    const haveBgpSessionsChanged = this.#noBgpSession.symmetricDifference(noBgpSession).size > 0
-    this.#noBgpSession = noBgpSession
-    if (haveBgpSessionsChanged) {
-      for (const check of this.#membersByCheck.keys()) {
-        const failingMembers = this.get(check)
-        if (failingMembers && failingMembers.size > 0) this.#changed.add(check)
-      }
-    }
 
     // The starting member counts as failing every check that it has not passed yet, so any check may be affected.
     if (startingMember !== this.#startingMember) {

@@ -179,22 +179,6 @@ for (const { name, members, expected } of HEALTH_CHECK_CASES) {
   })
 }
 
-test('a BGP session change on a healthy node triggers replanning only for the health checks that fail on another node', () => {
-  const aggregator = new HealthCheckAggregator()
-  const updateBgpSession = (noBgpSession: boolean) => {
-    const healthy = passing('a', '80/', '81/')
-    const members = [
-      { ...healthy, metadata: healthy.metadata && { ...healthy.metadata, noBgpSession } },
-      failing('b', '80/'),
-    ]
-    return { fingerprint: buildMembershipView(members, aggregator).fingerprints, changed: aggregator.takeChanged() }
-  }
-  const { fingerprint } = updateBgpSession(true)
-  assert.deepEqual(updateBgpSession(false), { fingerprint, changed: ['80/'] })
-  assert.deepEqual(updateBgpSession(false), { fingerprint, changed: [] })
-  assert.deepEqual(updateBgpSession(true), { fingerprint, changed: ['80/'] })
-})
-
 const computeFingerprints = (...members: LiveMember[]) =>
   JSON.stringify(Array.from(buildView(members).fingerprints, String).toSorted())
 

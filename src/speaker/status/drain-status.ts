@@ -40,7 +40,7 @@ export class DrainStatusTracker {
   readonly #decisions: Readonly<Record<AnnounceProtocol, AnnounceDecisionLog>>
   #result: DrainResult | null = null
   #fingerprint = ''
-  /** The node's BGP sessions that work. It is undefined if all of them do, or none. */
+  /** The node's BGP sessions that work. It is undefined if they are unknown, or if none works. */
   #liveSessions: ReadonlySet<number> | undefined
 
   constructor(
