@@ -56,3 +56,12 @@ test('SharerIndex with needsOptIn links only the addresses of Services with allo
   assert.deepEqual(listGroup(index, 'a/both', true), ['a/both', 'a/v4'])
   assert.deepEqual(listGroup(index, 'a/both'), ['a/both', 'a/v4', 'a/v6'])
 })
+
+test('SharerIndex with needsOptIn links an address as soon as one of its Services opts in', () => {
+  const index = buildIndex({ key: 'a/one' }, { key: 'a/two' })
+  assert.equal(listGroup(index, 'a/one', true), undefined)
+
+  index.set('a/two', { service: buildService({ key: 'a/two', annotations: OPT_IN }), endpoints: [] })
+
+  assert.deepEqual(listGroup(index, 'a/one', true), ['a/one', 'a/two'])
+})

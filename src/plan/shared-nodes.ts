@@ -50,13 +50,10 @@ export class SharedNodeSelector {
     service: SpeakerCachedService,
     clusterState: ClusterState,
   ): (Selection & Readonly<{ skipped: SkippedPlan | null }>) | null {
-    const sharers = listSharers(service, clusterState)
-    if (!sharers) return null
+    const group = findDifferingSharers(service, clusterState)
+    if (!group) return null
 
-    // Sharers that need the same nodes arrive at the same result on their own, which is much cheaper in a large cluster.
-    const { distinct, representatives } = findDistinctSharers(sharers, clusterState.model)
-    if (distinct.length === 1 && !electsPerService(clusterState)) return null
-
+    const { distinct, representatives } = group
     const representative = representatives.get(service.key)
     const selection = representative && this.#getSelections(distinct, clusterState).get(representative)
     if (!selection) return null
@@ -119,6 +116,18 @@ export class SharedNodeSelector {
 /** Returns the Services that are planned together with this one, oldest first, or undefined if there is no other. */
 export function listSharers({ key }: SpeakerCachedService, clusterState: ClusterState): Sharers | undefined {
   return clusterState.sharers?.get(key, electsPerService(clusterState))
+}
+
+/**
+ * Returns the distinct sharers on the address of a Service, or null if its own plan is all that counts. Equal sharers
+ * arrive at the same result on their own, which is much cheaper in a large cluster.
+ */
+export function findDifferingSharers(service: SpeakerCachedService, clusterState: ClusterState) {
+  const sharers = listSharers(service, clusterState)
+  if (!sharers) return null
+
+  const group = findDistinctSharers(sharers, clusterState.model)
+  return group.distinct.length > 1 || electsPerService(clusterState) ? group : null
 }
 
 /** Reports whether the Services on the address of a Service declare or have different backends. */
