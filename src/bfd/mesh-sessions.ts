@@ -121,8 +121,8 @@ export class BfdMeshSessions {
   }
 
   /**
-   * Replaces the memberlist key, and opens all sessions again with it. They end with AdminDown, which is no failure,
-   * and return once the other speaker has changed its key too.
+   * Replaces the memberlist key, and reopens all sessions with it. The old sessions end with AdminDown, which does not
+   * count as a failure. A new session comes up once the other speaker has changed its key too.
    */
   changeKey(key: Uint8Array): void {
     const peers = Array.from(this.#peers.values(), ({ peer }) => peer)

@@ -28,8 +28,8 @@ export class OldBfdSessionTracker {
   }
 
   /**
-   * Starts or restarts the wait for the next packet of the session that `peer` replaces. Until a packet has revealed the
-   * router's transmit interval, the slow rate is assumed.
+   * Starts or restarts the wait for the next packet of the old session, which `peer` replaces. `transmitUs` is the
+   * router's transmit interval. Until a packet has revealed it, the slow rate is assumed.
    */
   expectPacket(peer: SharedBfdSession, transmitUs = SLOW_TX_INTERVAL_US): void {
     const intervalMs = Math.max(peer.shared.config.timers.receiveMs, transmitUs / 1000)
@@ -45,6 +45,7 @@ export class OldBfdSessionTracker {
     this.#timers.set(peer, timer)
   }
 
+  /** Returns whether the router may still have the old session that `peer` replaces. */
   has(peer: SharedBfdSession): boolean {
     return this.#timers.has(peer)
   }

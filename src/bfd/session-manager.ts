@@ -363,6 +363,7 @@ export class BfdSessionManager {
     this.#reportTransition(peer, peer.onPacket(packet, bytes))
   }
 
+  /** Handles a packet in state Up for an unknown session, which shows that its sender still has the old session. */
   #onOldSessionPacket({ from }: BfdReceivedPacket, { desiredMinTxUs }: BfdControlPacket): void {
     const [sender] = from.address.split('%', 1) // Strips the zone of a link-local address.
     for (const peer of this.#sessionsByKey.values()) {

@@ -38,8 +38,8 @@ export async function* readManifestsAtPath(path: string, onError: PathErrorHandl
 }
 
 /**
- * Returns whether a symbolic link takes a file outside the directories of all PATH arguments. For an argument that
- * names a file, the directory that contains it counts.
+ * Returns whether a file, with its symbolic links resolved, lies outside the directories of all PATH arguments. For an
+ * argument that names a file, the directory that contains it counts.
  */
 export function isLinkedOutside(file: string, paths: readonly string[]): boolean {
   if (!isRegularFile(file)) return false

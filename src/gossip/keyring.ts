@@ -51,7 +51,10 @@ export class Keyring {
     return true
   }
 
-  /** Decrypts a received message with any accepted key, or returns null. The new key ends the first phase. */
+  /**
+   * Decrypts a received message with any accepted key, or returns null. If the message uses the new key, this member
+   * starts to send with that key too.
+   */
   receive(bytes: Uint8Array, additional: Uint8Array): Uint8Array | null {
     for (const key of [this.#sendKey, this.#nextKey, this.#previousKey]) {
       const plain = key && decrypt(bytes, { key, additional })

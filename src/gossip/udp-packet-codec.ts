@@ -19,8 +19,8 @@ import { type GossipDropReason, type GossipMessage, type MalformedGossip, MESSAG
 import { decodeMsgpackMap, MsgpackWriter } from './msgpack.ts'
 
 /**
- * Encryption, label and compression settings that all members of a cluster share. `key` is null to
- * disable encryption. An empty `label` means no label.
+ * Encryption, label and compression settings that all members of a cluster share. `key` is null to disable
+ * encryption. An empty `label` means no label.
  */
 export type GossipWireConfig = Readonly<{
   key: MemberlistKey | null

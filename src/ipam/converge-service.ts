@@ -192,6 +192,8 @@ function addSecondAddress(
   const describeFailure = (reason: string) => `Failed to assign an additional IP for ${key}: ${reason}`
   const events = [createErrorEvent('AdditionalAssignFailed', error, describeFailure)]
   if (!prefersDualStack(request)) return { events, error, waitsFor }
+
+  // The pool no longer admits the Service. That deserves an Event, but the Service works with its one address.
   if (error.code === 'poolNotForService') return { events, error: null, waitsFor }
 
   // PreferDualStack accepts one address, so this is no error. The event is a warning only if the Service had two

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Selects the interfaces on which an address is announced or probed. In another network, the same address may belong to
- * another host, from which an announcement would take it.
+ * another host, and an announcement there would divert that host's traffic.
  */
 import { parseIp } from '../net/ip.ts'
 import { type Link, listAttachedNetworks } from '../net/links.ts'
@@ -12,23 +12,24 @@ import { explainUnusableLink } from './interface-filter.ts'
 /** States that the interface with this name is in a network. */
 export type InterfaceNetwork = Readonly<{ name: string; network: Cidr }>
 
-/** Limits the memory for lost networks, because router advertisements can add and remove any number of prefixes. */
+/** Limits how many vanished networks are remembered, because router advertisements can add any number of prefixes. */
 const MAX_LOST_ENTRIES = 256
 
 /**
  * Returns the networks of the links that can use ARP once they are up. A macvlan and its parent are in the same
  * networks. A bridge without uplinks is in none, because no client arrives there.
  *
- * A network of `previous` that no link has now keeps its interfaces, since a carrier or a lease may only be missing for
- * a while. The caller must remove the excluded links.
+ * If a network in `previous` has vanished from all links, its entries are kept, because the carrier or the DHCP lease
+ * may soon return. The caller must remove the excluded links.
  */
 export function listInterfaceNetworks(
   links: Iterable<Link>,
   previous: readonly InterfaceNetwork[] = [],
 ): readonly InterfaceNetwork[] {
   const usable = [...links].filter((link) => [null, 'down'].includes(explainUnusableLink(link, 'arp')))
-  const cards = Map.groupBy(usable, ({ macvlanParent, index }) => macvlanParent ?? index)
 
+  // A card is a link together with its macvlans.
+  const cards = Map.groupBy(usable, ({ macvlanParent, index }) => macvlanParent ?? index)
   const current = [...cards.values()].flatMap((card) => {
     const networks = listAttachedNetworks(card.filter(({ isHostOnly }) => !isHostOnly))
     return networks.flatMap((network) => card.map(({ name }) => ({ name, network })))

@@ -22,7 +22,10 @@ export function* checkClosedPools(context: LintContext): Generator<Problem> {
     const address = ingress[0]?.ip ?? ''
     const ip = parseIp(address)
     const pool = ip && table.findPool(ip)
-    if (pool?.allocation?.namespaces?.size !== 0 || unknownNamespaces.has(namespace)) continue
+    if (!pool) continue
+
+    const admitsNoNamespace = pool.allocation?.namespaces?.size === 0
+    if (!admitsNoNamespace || unknownNamespaces.has(namespace)) continue
 
     const object = objectsByName.get(pool.name)
     const message = `These selectors match no Namespace, but Service ${key} has ${address} from this pool. The Service would not get that address again, and loses it once the pool admits only other namespaces. Add ${namespace} to spec.serviceAllocation.namespaces, in the same edit as the namespaces of all other such Services.`

@@ -9,7 +9,10 @@ import { IP_FAMILY_NAMES } from '../../net/ip.ts'
 import { listPossibleFamilies } from '../api-server-defaults.ts'
 import { findClusterFamilies } from './missing-facts.ts'
 
-/** Yields a warning for each such Service. One that prefers dual stack counts unless its cluster has a single family. */
+/**
+ * Yields a warning for each dual-stack Service whose source ranges omit an IP family. A Service with PreferDualStack
+ * counts as dual-stack unless the cluster is known to have only one family.
+ */
 export function* checkSourceRanges(context: LintContext): Generator<Problem> {
   const objects = new Map(context.objects.map((object) => [getObjectKey(object), object]))
   const clusterFamilies = findClusterFamilies(context, context.networks)

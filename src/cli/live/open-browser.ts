@@ -19,8 +19,8 @@ export function getBrowserCommand(
 }
 
 /**
- * Writes a page that redirects to `url`, or returns null if that fails. The page gets a private directory in the home
- * directory, because a browser from a Snap package can read neither /tmp nor hidden files.
+ * Writes a page that redirects to `url`, or returns null if that fails. The page goes into a private subdirectory of
+ * the home directory, because a browser from a Snap package can read neither /tmp nor hidden files.
  */
 function writeRedirectFile(url: string): RedirectFile | null {
   try {

@@ -23,8 +23,8 @@ export function lintSharedAddresses(services: readonly Service[], model: ConfigM
 
   const messages = new Map<Service, string>()
   for (const [ip, sharers] of Map.groupBy(uses, (use) => use.ip)) {
-    const suitsAll = (node: string) => sharers.every(({ ads }) => ads.some(({ nodes }) => nodes.has(node)))
-    if (model.nodes.keys().some(suitsAll)) continue
+    const isSelectedForAll = (node: string) => sharers.every(({ ads }) => ads.some(({ nodes }) => nodes.has(node)))
+    if (model.nodes.keys().some(isSelectedForAll)) continue
 
     const adNames = new Set(sharers.flatMap(({ ads }) => getNames(ads)))
     const message = `Not all Services that share ${ip} can be announced, because L2Advertisements ${formatList([...adNames].toSorted())} select no node for all of them. Make the same advertisements select all of these Services.`

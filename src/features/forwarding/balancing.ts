@@ -90,7 +90,8 @@ export function findBalancingTargets(
   if (!assigned.ok) return new Set()
 
   // Failback and the boot delay only postpone announcing, so they are ignored. `draining` is ignored because it is
-  // about this speaker, whereas all nodes must find the same targets. Nor do single BGP sessions change the targets.
+  // about this speaker, whereas all nodes must find the same targets. `liveBgpSessions` is ignored so that
+  // the loss of one of a node's sessions does not change the targets.
   const clusterState = {
     ...state,
     failback: undefined,
@@ -105,7 +106,7 @@ export function findBalancingTargets(
   const hasRoute = (node: string) => {
     if (!speakers.has(node) || noBgpSession?.has(node)) return false
 
-    // A node that keeps only some last routes is worse than others, so its Pods get no share.
+    // A node with `lastRoutes` announces only where no better node does, so its Pods get no share.
     const plan = planBgp(service, endpoints, { clusterState, node })
     return plan.announce && !plan.lastRoutes
   }

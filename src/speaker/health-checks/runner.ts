@@ -254,7 +254,8 @@ export class HealthCheckRunner {
         for (const service of this.#quota.listServices(key)) {
           this.#updateNeverPassedWarning(service)
 
-          // A peer that begins to pass at the same time claims the addresses, until this result has reached it.
+          // If a peer's check began to pass at the same time, that peer announces the addresses until it learns this
+          // result. Neighbor caches may then point to the peer.
           if (state === 'passing') this.#options.reannounce?.(service)
         }
       },

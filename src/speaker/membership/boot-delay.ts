@@ -14,7 +14,7 @@ export const BOOT_DELAY_MS = 30_000
 /** The time of a boot is computed from two clocks, so two readings differ slightly. */
 const BOOT_TIME_TOLERANCE_MS = 1000
 
-/** The boot after which this speaker waits. */
+/** Describes the node's latest boot, for which this speaker may have to wait. */
 export type BootRecord = Readonly<{
   /** Milliseconds since the Unix epoch. */
   bootTimeMs: number

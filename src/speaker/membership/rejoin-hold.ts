@@ -52,7 +52,8 @@ export class RejoinHold {
       runInBackground('catching up after a link outage', this.#catchUp())
     })
 
-    // A loopback interface or a tunnel keeps its carrier, and cannot be probed. The cable beneath it may be any link.
+    // A loopback interface or a tunnel keeps its carrier, and cannot be probed. Any link may carry its traffic, so the
+    // hold begins when any link gains a carrier.
     const countCarriers = () =>
       [...filterExcludedLinks(links.list(), excludeInterfaces).values()].filter(isUsableWithCarrier).length
     let carrierCount = countCarriers()

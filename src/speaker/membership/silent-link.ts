@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Detects a *silent link*: neither a peer nor a gateway answers ARP or NDP on it. Such a node cannot tell whether it is
- * cut off or the last survivor, so it claims and announces every address. If it is cut off, its announcements do no harm
- * until the link passes frames again. It therefore probes once more before each round, and reports the first reply.
+ * Detects a *silent link*: neither a peer nor a gateway answers ARP or NDP on it. A node on such a link cannot tell
+ * whether it is cut off or the last survivor, so it claims and announces every address.
+ *
+ * If the node is cut off, its announcements do no harm until the link passes frames again. The detector therefore
+ * probes once more before each round of announcements, and reports the first reply.
  */
 import type { L2Responder } from '../../l2/responder.ts'
 import { runInBackground } from '../../lib/background-task.ts'
@@ -11,7 +13,10 @@ import type { FailbackDelay } from '../layer2/failback.ts'
 import type { MemberlistLink } from './memberlist-link.ts'
 import type { SpeakerList } from './speaker-list.ts'
 
-/** A link that returns within this time before a round goes unnoticed. A kernel on a wired network replies sooner. */
+/**
+ * Timeout of the probe before a round. It is short, because a link that returns during this wait goes unnoticed. A
+ * kernel on a wired network replies sooner.
+ */
 const GUARD_TIMEOUT_MS = 5
 /** A poll must end before the first join does (2 s), and before a suspicion can expire (4 s). */
 const POLL_DELAY_MS = 500
@@ -29,7 +34,7 @@ type SilentLinkDetectorOptions = Readonly<{
   clock: Clock
 }>
 
-/** Polls the link while this node is looking for its first peer, or may itself be why a peer is suspect. */
+/** Polls the link while it is silent, until the first reply after the start, and while this node may be cut off. */
 export class SilentLinkDetector {
   readonly #options: SilentLinkDetectorOptions
   readonly #closing = new AbortController()
@@ -39,8 +44,9 @@ export class SilentLinkDetector {
   #aliveCount = 0
   #isPolling = false
   #isSilent = false
-  /** Whether anything has been heard since the start, and since the current poll began. */
+  /** Whether a peer or a gateway has been heard since the start. */
   #hasEverHeard = false
+  /** Whether a peer or a gateway has been heard since the current poll began. */
   #hasJustHeard = false
   #hasStartedApart = false
 
@@ -54,14 +60,15 @@ export class SilentLinkDetector {
       this.#startPolling()
     })
 
-    // With a delayed failback, this node loses its own addresses for good, long before it suspects a peer.
+    // With a delayed failback, the peers take this node's addresses and keep them, long before it suspects a peer. The
+    // link then counts as silent as soon as a BFD check hears nobody.
     speakerList.onBfdContact((isHeard) => {
       if (isHeard) this.#onHeard(true)
       else if (options.failback) this.#onSilence()
       this.#startPolling()
     })
 
-    // Gossip proves the link too, which matters where no probe can be sent.
+    // Gossip also proves that the link works, which matters where no probe can be sent.
     speakerList.onChange(() => {
       const aliveCountBefore = this.#aliveCount
       this.#aliveCount = speakerList.listLivePeers().filter(({ state }) => state === 'alive').length
@@ -113,7 +120,7 @@ export class SilentLinkDetector {
     this.#isPolling = false
   }
 
-  /** Any MAC address counts. If a router answers by proxy, the link is never silent. */
+  /** Probes the peers and the gateways. Any reply counts, so the link is never silent if a router answers by proxy. */
   async #probe(timeoutMs: number): Promise<void> {
     const { link, clock } = this.#options
     const { signal } = this.#closing

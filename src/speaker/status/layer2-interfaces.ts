@@ -7,7 +7,7 @@ import { formatCidr } from '../../net/prefix.ts'
 
 /**
  * Builds `status.layer2Interfaces`, from which `explain` tells where an address is not announced. `links` are those that
- * are not excluded. The list is empty if the node has no choice.
+ * are not excluded. The list is empty if the node has fewer than two usable interfaces.
  */
 export function buildLayer2InterfacesStatus(links: Iterable<Link>, networks: readonly InterfaceNetwork[]) {
   const usable = [...links].filter((link) => supportsArp(link) && !link.isHostOnly)
