@@ -140,26 +140,70 @@ const CASES: readonly Readonly<{ name: string; steps: readonly Step[]; isNew?: t
     expected: false,
   },
 ]
-for (const { name, steps, isNew = false, expected } of CASES) {
+
+/** Plays the steps, and returns the result of `read` at their end and at the last notification. */
+async function playSteps<T>(steps: readonly Step[], read: (reachability: NodeReachability) => T, isNew = false) {
+  const network = new SimProbedNetwork()
+  let notified: T | undefined
+  const reachability: NodeReachability = new NodeReachability({
+    prober: network.prober,
+    log: createLog('error', () => {}),
+    clock: network.clock,
+    isNewNode: () => isNew,
+    isNode: () => true,
+    onChange: () => void (notified = read(reachability)),
+  })
+
+  for (const step of steps) {
+    if (typeof step === 'string') reachability.update([], step === 'expected' ? [TARGET] : [])
+    else if (step === null || 'announces' in step) reachability.update([{ ...TARGET, metadata: step }], [])
+    else await network.advance(...step)
+  }
+
+  const results = [read(reachability), notified]
+  reachability.close()
+  return results
+}
+
+const readState = (reachability: NodeReachability) =>
+  reachability.isSilent('a') ? 'silent' : reachability.canForward('a')
+
+for (const { name, steps, isNew, expected } of CASES) {
   test(name, async () => {
-    const network = new SimProbedNetwork()
-    let notified: Expected
-    const log = createLog('error', () => {})
-    const read = () => (reachability.isSilent('a') ? 'silent' : reachability.canForward('a'))
-    const onChange = () => void (notified = read())
-    const reachability: NodeReachability = new NodeReachability({
-      prober: network.prober,
-      log,
-      isNewNode: () => isNew,
-      isNode: () => true,
-      onChange,
-    })
-    for (const step of steps) {
-      if (typeof step === 'string') reachability.update([], step === 'expected' ? [TARGET] : [])
-      else if (step === null || 'announces' in step) reachability.update([{ ...TARGET, metadata: step }], [])
-      else await network.advance(...step)
-    }
-    assert.deepEqual([read(), notified], [expected, expected])
-    reachability.close()
+    assert.deepEqual(await playSteps(steps, readState, isNew), [expected, expected])
+  })
+}
+
+const WITHOUT_AGENT = { ...FORWARDING, forwarding: { addresses: [], isStrict: false, isAgentMissing: true } }
+const waitMinutes = (minutes: number): Step => ['refused', minutes * 60_000]
+
+const EXPIRY_CASES: readonly Readonly<{ name: string; steps: readonly Step[]; mayLackRules: boolean }>[] = [
+  { name: 'a speaker that keeps running', steps: [FORWARDING, waitMinutes(11)], mayLackRules: false },
+  { name: 'a slow restart', steps: [FORWARDING, 'gone', waitMinutes(9), STARTING], mayLackRules: false },
+  { name: 'a speaker that stays away', steps: [FORWARDING, 'gone', waitMinutes(11)], mayLackRules: true },
+  { name: 'an agent that stays away', steps: [FORWARDING, WITHOUT_AGENT, waitMinutes(11)], mayLackRules: true },
+  {
+    name: 'a speaker in a crash loop',
+    steps: [FORWARDING, 'gone', waitMinutes(6), STARTING, 'gone', waitMinutes(6), STARTING],
+    mayLackRules: true,
+  },
+  {
+    name: 'a speaker that has returned',
+    steps: [FORWARDING, 'gone', waitMinutes(11), FORWARDING],
+    mayLackRules: false,
+  },
+  {
+    name: 'a speaker that has returned in time',
+    steps: [FORWARDING, 'gone', waitMinutes(6), FORWARDING, waitMinutes(6)],
+    mayLackRules: false,
+  },
+  { name: 'a speaker that restarts with the local one', steps: ['expected', waitMinutes(0.9)], mayLackRules: false },
+  { name: 'a speaker that has never been seen', steps: ['expected', waitMinutes(1.1)], mayLackRules: true },
+]
+for (const { name, steps, mayLackRules } of EXPIRY_CASES) {
+  test(`NodeReachability ${mayLackRules ? 'doubts' : 'relies on'} the rules of a node with ${name}`, async () => {
+    const results = await playSteps(steps, (reachability) => reachability.mayLackRules('a'))
+
+    assert.deepEqual(results, [mayLackRules, mayLackRules])
   })
 }
