@@ -46,6 +46,8 @@ export class Keyring {
   replace(key: Uint8Array): boolean {
     if (Buffer.compare(key, this.#nextKey ?? this.#sendKey) === 0) return false
 
+    // Other members may already send with a key that this one has only accepted so far.
+    if (this.#nextKey) this.#previousKey = this.#nextKey
     this.#nextKey = key
     this.#endPhaseLater(() => this.#switchTo(key))
     return true

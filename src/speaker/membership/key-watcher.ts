@@ -31,6 +31,10 @@ export function watchMemberlistKey(config: MemberlistConfig, directory: string, 
   }
 
   const options = { interval: POLL_INTERVAL_MS, persistent: false }
-  watchFile(join(directory, SECRET_KEY_FILE), options, () => runInBackground('reading the memberlist key', reload()))
+  const onChange = () => runInBackground('reading the memberlist key', reload())
+  watchFile(join(directory, SECRET_KEY_FILE), options, onChange)
+
+  // The file may have changed since the configuration was read.
+  onChange()
   return { ...config, key: keyring }
 }
