@@ -49,7 +49,7 @@ const REQUIREMENTS: readonly SandboxRequirement[] = [
     prepare: () => build('tools/third-party/build-external-dns'),
   },
   {
-    files: 'integration/netns/mixed-versions.*',
+    files: '{integration/netns/mixed-versions.*,e2e/upgrade/*}',
     prepare: () => {
       process.env['METALLB_RELEASED_DIRECTORY'] = build('tools/test/build-released-version')
     },
@@ -68,6 +68,14 @@ const REQUIREMENTS: readonly SandboxRequirement[] = [
   { files: '{e2e/hardened-pods.*,matrix/doc-pages.*}', prepare: () => build('make image-debug') },
   { files: 'e2e/@(connections|healthy-cluster).*', prepare: () => build('make build') },
   { files: 'e2e/kubeadm.*', prepare: () => build('tools/third-party/build-kubernetes kubeadm') },
+  { files: 'e2e/upgrade/run-directory.*', prepare: () => build('tools/third-party/build-kubernetes api') },
+  {
+    files: 'e2e/upgrade/@(helm|manifests).*',
+    prepare: () => {
+      build('tools/third-party/build-kubernetes node && tools/third-party/build-helm && make image')
+      build('tools/test/build-released-version images')
+    },
+  },
   { files: 'matrix/platforms/*', prepare: () => build('tools/third-party/build-kubernetes api') },
   { files: 'matrix/platforms/network-policies.*', prepare: () => build('tools/third-party/build-helm') },
   {
