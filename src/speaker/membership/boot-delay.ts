@@ -58,9 +58,9 @@ export class BootDelay {
 
   /** Begins the delay. Call it before the first plan, so that this node claims nothing that it must give up again. */
   begin(): void {
-    const { speakerList, clock, hasWaited } = this.#options
+    const { speakerList, clock, hasWaited, bootTimeMs } = this.#options
     if (hasWaited) {
-      this.#end()
+      speakerList.updateMetadata({ waitedBootTimeMs: bootTimeMs })
       return
     }
 
