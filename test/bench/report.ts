@@ -31,10 +31,13 @@ export function shouldRerun(measurement: Measurement): boolean {
 
 /**
  * Merges an odd number of runs by keeping the median of each measurement. For a threshold of 0 it keeps the worst value,
- * because one violation is a failure.
+ * because one violation is a failure. A measurement that only the first run has stays as it is.
  */
 export function mergeRuns(runs: readonly (readonly Measurement[])[]): readonly Measurement[] {
   return (runs[0] ?? []).map((first) => {
+    const isRepeated = runs.slice(1).some((run) => run.some(({ name }) => name === first.name))
+    if (!isRepeated) return first
+
     const missing = { ...first, value: Number.NaN }
     const sorted = runs
       .map((run) => run.find(({ name }) => name === first.name) ?? missing)

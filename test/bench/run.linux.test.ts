@@ -7,6 +7,7 @@ import { test } from 'node:test'
 import { createScratchDirectory } from '../framework/apiserver/scratch-directory.ts'
 
 const RUNNER_FILES = ['run.ts', 'bench-scale.ts', 'bench-subprocess.ts', 'describe-run.ts', 'report.ts']
+const BENCHMARK_IMPORTS = "import fs from 'node:fs'\nimport { isRowSelected } from './bench-scale.ts'"
 const RESULTS_DOCUMENT = 'docs/dev/benchmarks.md'
 const TABLE_HEAD = ['| figure | measured | bound | conditions |', '|---|---|---|---|']
 
@@ -20,7 +21,7 @@ function recordBenchmarks(benchmarks: Readonly<Record<string, string>>, rows: re
 
   for (const file of RUNNER_FILES) cpSync(join(import.meta.dirname, file), join(root, 'test/bench', file))
   for (const [name, body] of Object.entries(benchmarks)) {
-    write(`test/bench/${name}.bench.ts`, `import fs from 'node:fs'\nexport async function bench() { ${body} }`)
+    write(`test/bench/${name}.bench.ts`, `${BENCHMARK_IMPORTS}\nexport async function bench() { ${body} }`)
   }
   write('package.json', '{"type": "module"}')
   write('bin/git', '#!/bin/sh\n', 0o755) // The runner asks Git for the commit.
@@ -60,4 +61,16 @@ test('the benchmark runner prints the first run of a benchmark that crashes when
   assert.match(stderr, /^✖ a\.bench\.ts failed with status 1 before it reported its figures$/m)
   assert.equal(status, 1)
   assert.deepEqual(rows, [formatOldRow('a')])
+})
+
+test('the benchmark runner repeats only the rows that missed their bounds, if the benchmark can select rows', () => {
+  const figures = [
+    { name: 'a (slow)', value: 11, unit: 'MB', threshold: 10 },
+    { name: 'a', value: 1, unit: 'MB', threshold: 10 },
+  ]
+  const benchmark = `return ${JSON.stringify(figures)}.filter(({ name }) => isRowSelected(name))`
+
+  const { stdout } = recordBenchmarks({ a: benchmark }, [])
+
+  assert.match(stdout, /^✖ a \(slow\) +11 MB +≤ 10 MB +median of 3 runs\n +a +1 MB +≤ 10 MB\n/)
 })

@@ -3,7 +3,8 @@
  * Implements `make bench`. Runs every *.bench.ts in this directory and exits with status 1 if a measurement exceeds its
  * threshold or a benchmark crashes. `--brief` shortens the measurements, and `--record` updates the table in
  * docs/dev/benchmarks.md. Positional arguments select benchmarks by name, and `--folder` selects another directory under
- * test/.
+ * test/. `--rows` selects figures by a regular expression, in a benchmark that can measure them separately. `--once`
+ * reports a miss without repeating the measurement.
  */
 import { fork } from 'node:child_process'
 import { globSync, readFileSync, writeFileSync } from 'node:fs'
@@ -22,6 +23,8 @@ const { values: flags, positionals: names } = parseArgs({
   options: {
     brief: { type: 'boolean', default: false },
     record: { type: 'boolean', default: false },
+    once: { type: 'boolean', default: false },
+    rows: { type: 'string' },
     folder: { type: 'string', default: 'bench' },
     // A program that runs the command in its arguments. Each run of a benchmark goes through it.
     wrapper: { type: 'string' },
@@ -31,8 +34,8 @@ const { values: flags, positionals: names } = parseArgs({
 
 const FOLDER = join(ROOT, 'test', flags.folder)
 
-async function measure(file: string): Promise<readonly Measurement[]> {
-  const env = buildBenchEnv(flags.record ? 'record' : flags.brief ? 'test' : 'bench')
+async function measure(file: string, rows = flags.rows): Promise<readonly Measurement[]> {
+  const env = buildBenchEnv(flags.record ? 'record' : flags.brief ? 'test' : 'bench', rows)
   const launch = flags.wrapper === undefined ? {} : { execPath: flags.wrapper, execArgv: [process.execPath] }
   const child = fork(join(import.meta.dirname, 'bench-subprocess.ts'), [join(FOLDER, file)], { env, ...launch })
 
@@ -56,11 +59,12 @@ async function measure(file: string): Promise<readonly Measurement[]> {
 async function measureWithRetries(file: string): Promise<readonly Measurement[]> {
   const first = await measure(file)
   const missed = first.filter(shouldRerun)
-  if (missed.length === 0) return first
+  if (missed.length === 0 || flags.once) return first
 
   process.stderr.write(`${file}, running twice more for:\n${formatReport(missed)}`)
+  const rows = missed.map(({ name }) => `^${RegExp.escape(name)}$`).join('|')
   try {
-    return mergeRuns([first, await measure(file), await measure(file)])
+    return mergeRuns([first, await measure(file, rows), await measure(file, rows)])
   } catch (error) {
     // These figures are not returned, because only the median of three runs may be recorded after a miss.
     process.stdout.write(`${file}, first run only:\n${formatReport(first)}`)

@@ -1,0 +1,39 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Defines a row of the benchmark `interfaces`, and the bound on the growth of a cost. */
+import { compareTimes, type Figure } from '../measurement.ts'
+
+/** One figure, which can be measured without the others. `launcher` is the `metallb` of a fresh bundle. */
+export type Row = Readonly<{ name: string; measure: (launcher: string) => Promise<Figure> }>
+
+/** The CPU time of one job, and the size of its output if it has any. */
+export type Cost = Readonly<{ cpuMs: number; outputBytes?: number }>
+
+const INPUT_GROWTH = 10
+/** A cost may grow by a fifth more than its input or its output. */
+const GROWTH_TOLERANCE = 1.2
+
+/** Returns how much more a job costs with ten times the input. The bound is 12, unless the output grows more. */
+export function compareGrowth(large: Cost, tenTimes: Cost): Figure {
+  const outputGrowth = large.outputBytes ? Math.round((tenTimes.outputBytes ?? 0) / large.outputBytes) : 0
+  const bound = GROWTH_TOLERANCE * Math.max(INPUT_GROWTH, outputGrowth)
+  const figure = compareTimes({ ms: tenTimes.cpuMs, baselineMs: large.cpuMs }, bound)
+
+  if (outputGrowth <= INPUT_GROWTH) return figure
+  return { ...figure, note: `${figure.note}, with ${outputGrowth} times the output` }
+}
+
+/**
+ * Wraps a function so that it runs once for the same arguments, which are compared as JSON. Rows use it to share a
+ * server, a file or a run.
+ */
+export function memoize<Args extends readonly unknown[], Result>(
+  compute: (...args: Args) => Result,
+): (...args: Args) => Result {
+  const entries = new Map<string, Readonly<{ result: Result }>>()
+  return (...args) => {
+    const key = JSON.stringify(args)
+    const entry = entries.get(key) ?? { result: compute(...args) }
+    entries.set(key, entry)
+    return entry.result
+  }
+}
