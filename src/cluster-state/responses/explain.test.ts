@@ -115,6 +115,27 @@ test('explain lists why each pool was skipped for a Service without an address',
   ])
 })
 
+const buildPools = (prefix: string, count: number, formatRange: (index: number) => string, spec: object = {}) =>
+  Array.from({ length: count }, (_, index) => buildPoolObject(`${prefix}-${index}`, [formatRange(index)], spec))
+
+test('explain gives one line to many pools that it passes over for the same reason', async () => {
+  const objects = [
+    ...OBJECTS,
+    ...buildPools('bank', 200, (index) => `10.0.${index}.0/24`, { serviceAllocation: { namespaces: ['bank'] } }),
+    ...buildPools('manual', 5, (index) => `10.1.${index}.0/24`, { autoAssign: false }),
+    ...buildPools('six', 4, (index) => `fd00:${index}::/64`),
+  ]
+
+  const pools = listFacts(await runExplain('service', 'shop/b', { objects })).find(([title]) => title === 'Pools')
+
+  assert.deepEqual(pools?.[1], [
+    'null bank-0, bank-1, bank-10 and 197 more: each has a serviceAllocation that does not select this Service',
+    'false lan: has no free address',
+    'null manual-0, manual-1, manual-2 and 3 more: each has autoAssign off, and the Service does not name it',
+    'false six-0, six-1, six-2 and 1 more: each cannot serve this Service (poolLacksFamily)',
+  ])
+})
+
 test('explain lists whether each node announces a Service with an address', async () => {
   const response = await runExplain('service', 'shop/a')
   assert.deepEqual(listFacts(response).slice(2), [

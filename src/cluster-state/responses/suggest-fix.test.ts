@@ -76,6 +76,22 @@ END`,
     ],
   },
   {
+    name: 'the pool is full and comes after many pools of other namespaces',
+    objects: [
+      ...Array.from({ length: 20 }, (_, index) =>
+        buildPoolObject(`bank-${index}`, [`10.0.${index}.0/28`], restrictToNamespace('bank')),
+      ),
+      FULL,
+      buildL2Advertisement('all'),
+      HERE,
+      buildService('a'),
+      buildService('web'),
+    ],
+    expected: [
+      `kubectl patch -n metallb-system ipaddresspool lan --type merge -p '{"spec":{"addresses":["192.0.2.1/32","192.0.2.2-192.0.2.9"]}}'`,
+    ],
+  },
+  {
     name: 'the pool is full and another pool has autoAssign off',
     objects: [
       FULL,
@@ -314,6 +330,35 @@ for (const { name, objects, expected, caution, findings = [] } of CASES) {
     await controller.stop()
     assert.equal(fix?.fix ?? '', expected.join('\n'))
     if (caution !== undefined) assert.deepEqual(fix?.message.split('\n').slice(0, -1), caution.split('\n'))
+  })
+}
+
+const DRY_RUN_CASES = [
+  { name: 'are for other namespaces', spec: restrictToNamespace('bank'), service: {} },
+  { name: 'lack the requested address', spec: {}, service: { loadBalancerIP: '203.0.113.1' } },
+  { name: 'lack the IP family', spec: {}, service: { ipFamilies: ['IPv6'] } },
+  { name: 'cannot help a Service that has an address', spec: {}, service: {} },
+]
+for (const { name, spec, service } of DRY_RUN_CASES) {
+  test(`findFix spends no dry run on extending pools that ${name}`, async () => {
+    const pools = Array.from({ length: 20 }, (_, index) => buildPoolObject(`p${index}`, [`10.0.${index}.0/28`], spec))
+    const controller = await startController([
+      ...pools,
+      buildL2Advertisement('all'),
+      HERE,
+      buildService('web', {}, service),
+    ])
+    const runner = new ServiceDryRunner({ view: controller.view, key: 'shop/web', endpoints: [], speakers: null })
+    const editedKinds = new Set<string>()
+    const evaluate: typeof runner.evaluate = (edits) => {
+      for (const { object } of edits) editedKinds.add(object.kind)
+      return runner.evaluate(edits)
+    }
+
+    await findFix(controller.view, 'shop/web', { evaluate, endpoints: [] })
+    await controller.stop()
+
+    assert.deepEqual([...editedKinds], ['Service'])
   })
 }
 
