@@ -4,7 +4,6 @@ import { isDeepStrictEqual } from 'node:util'
 import { findClosestMatch } from '../lib/did-you-mean.ts'
 import type { KubeObject } from '../lib/kube-object.ts'
 import { asRecord, getNestedList, type UnstructuredObject } from '../lib/unstructured.ts'
-import type { Labels } from '../model/label-selector.ts'
 import type { BGPAdvertisementSpec, IPAddressPoolSpec, LabelSelector } from '../model/resources.generated.ts'
 import type { EntriesOf } from '../model/schema.ts'
 
@@ -46,32 +45,59 @@ function correctFields(section: UnstructuredObject, objects: readonly KubeObject
     const given = getNestedList(section, field)
     if (given.length === 0 || given.length > MAX_LIST_LENGTH) continue
 
-    const targets = objects.filter((object) => object.kind === kind).map(({ metadata }) => metadata)
-    const names = targets.map((target) => target.name)
-    const labels = targets.map((target) => target.labels)
+    const vocabulary = getVocabulary(kind, objects)
     const corrected =
       field in NAME_FIELDS
-        ? correctWords(given.map(String), names)
-        : given.map((selector) => correctSelector(asRecord(selector), labels))
+        ? correctWords(given.map(String), vocabulary.names)
+        : given.map((selector) => correctSelector(asRecord(selector), vocabulary))
     if (!isDeepStrictEqual(corrected, given)) changes[field] = corrected
   }
   return changes
 }
 
+/** Existing words, grouped by the numbers in them, because `node-4` is no misspelling of `node-1`. */
+type Words = ReadonlyMap<string, ReadonlySet<string>>
+
+/** The names, the label keys, and the label values by key, of all objects of one kind. */
+type Vocabulary = Readonly<{ names: Words; keys: Words; values: ReadonlyMap<string, Words> }>
+
+/** Caches the vocabularies by kind, because the callers look for typos in each of thousands of objects. */
+const VOCABULARIES = new WeakMap<readonly KubeObject[], Map<string, Vocabulary>>()
+
+function getVocabulary(kind: string, objects: readonly KubeObject[]): Vocabulary {
+  const byKind = VOCABULARIES.get(objects) ?? new Map<string, Vocabulary>()
+  const vocabulary = byKind.get(kind) ?? buildVocabulary(objects.filter((object) => object.kind === kind))
+  VOCABULARIES.set(objects, byKind.set(kind, vocabulary))
+  return vocabulary
+}
+
+function buildVocabulary(objects: readonly KubeObject[]): Vocabulary {
+  const labels = objects.flatMap(({ metadata }) => Object.entries(metadata.labels))
+  const labelsByKey = [...Map.groupBy(labels, ([key]) => key)]
+  return {
+    names: groupWords(objects.map(({ metadata }) => metadata.name)),
+    keys: groupWords(labelsByKey.map(([key]) => key)),
+    values: new Map(labelsByKey.map(([key, entries]) => [key, groupWords(entries.map(([, value]) => value))])),
+  }
+}
+
+function groupWords(words: readonly string[]): Words {
+  const groups = [...Map.groupBy(words, extractNumbers)]
+  return new Map(groups.map(([numbers, group]) => [numbers, new Set(group)]))
+}
+
 /**
- * Corrects the keys and values of a selector to those that exist. `labelSets` holds the labels of each object that the
- * selector could select. Negative expressions stay as they are, because correcting one would exclude more objects.
+ * Corrects the keys and values of a selector to those of the objects that it could select. Negative expressions stay as
+ * they are, because correcting one would exclude more objects.
  */
-function correctSelector(selector: LabelSelector, labelSets: readonly Labels[]): LabelSelector {
+function correctSelector(selector: LabelSelector, { keys, values }: Vocabulary): LabelSelector {
   const { matchLabels, matchExpressions } = selector
-  const keys = [...new Set(labelSets.flatMap(Object.keys))]
-  const listValues = (key: string) => [...new Set(labelSets.flatMap((labels) => labels[key] ?? []))]
 
   const entries = Object.entries(matchLabels ?? {}).map(([given, value]) => {
     const key = correctWord(given, keys)
     // If the selector already has the corrected key, the correction would overwrite that condition.
     const wouldCollide = key !== given && Object.hasOwn(matchLabels ?? {}, key)
-    return wouldCollide ? [given, value] : [key, correctWord(value, listValues(key))]
+    return wouldCollide ? [given, value] : [key, correctWord(value, values.get(key))]
   })
 
   const expressions = matchExpressions?.map((expression) => {
@@ -80,7 +106,7 @@ function correctSelector(selector: LabelSelector, labelSets: readonly Labels[]):
     return {
       ...expression,
       key,
-      ...(expression.values && { values: correctWords(expression.values, listValues(key)) }),
+      ...(expression.values && { values: correctWords(expression.values, values.get(key)) }),
     }
   })
 
@@ -91,20 +117,20 @@ function correctSelector(selector: LabelSelector, labelSets: readonly Labels[]):
   }
 }
 
-function correctWords(words: readonly string[], existing: readonly string[]): readonly string[] {
+function correctWords(words: readonly string[], existing: Words | undefined): readonly string[] {
   if (words.length > MAX_LIST_LENGTH) return words
-  const unused = existing.filter((word) => !words.includes(word))
-  return words.map((word) => (existing.includes(word) ? word : correctWord(word, unused)))
+  return words.map((word) => correctWord(word, existing, words))
 }
 
 /**
- * Returns the existing word that was meant, or else the word itself. `node-4` is no misspelling of `node-1`, and of two
+ * Returns the existing word that was meant, or else the word itself. It is none of the words in `used`, and of two
  * equally close words neither is chosen.
  */
-function correctWord(word: string, existing: readonly string[]): string {
-  if (existing.includes(word)) return word
+function correctWord(word: string, existing: Words | undefined, used: readonly string[] = []): string {
+  const group = existing?.get(extractNumbers(word))
+  if (!group || group.has(word)) return word
 
-  const candidates = existing.filter((candidate) => extractNumbers(candidate) === extractNumbers(word))
+  const candidates = [...group].filter((candidate) => !used.includes(candidate))
   const closest = findClosestMatch(word, candidates)
   if (closest === undefined) return word
 
