@@ -8,6 +8,7 @@
 import * as v from 'valibot'
 import { parseAllocationRequest } from '../ipam/allocation-request.ts'
 import type { AllocationTable } from '../ipam/allocation-table.ts'
+import { checkServiceAllocation } from '../ipam/pool-selection.ts'
 import { findClosestMatch } from '../lib/did-you-mean.ts'
 import type { KubeObject } from '../lib/kube-object.ts'
 import type { UnstructuredObject } from '../lib/unstructured.ts'
@@ -29,7 +30,7 @@ import {
   suggestAnnotation,
 } from '../model/service/service-annotations.ts'
 import { isInSameNamespace } from '../model/service/tenant-redaction.ts'
-import { formatIp, type Ip, parseIp } from '../net/ip.ts'
+import { formatIp, type Ip, isSameIp, parseIp } from '../net/ip.ts'
 import { isIpInCidrPrefix, parseCidr } from '../net/prefix.ts'
 import { getRestrictions, listAdvertisementTemplates } from './fix-policy.ts'
 import type { ObjectEdit } from './suggested-object-edit.ts'
@@ -68,6 +69,7 @@ const MAX_NODE_CANDIDATES = 3
 const MAX_TEMPLATES = 3
 const MAX_ANNOTATED_HOLDERS = 3
 const MAX_TYPO_CANDIDATES = 10
+const MAX_POOL_CANDIDATES = 10
 /** A pool is extended only inside these private, shared and documentation networks. Other addresses have an owner. */
 const NON_PUBLIC_NETWORKS = [
   '10.0.0.0/8',
@@ -88,7 +90,8 @@ export function* generateFixCandidates(input: FixCandidateInput): Generator<FixC
   yield* generateServiceFixes(input)
   yield* generateNodeFixes(input)
   yield* generateAdvertisementFixes(input)
-  yield* generatePoolFixes(input)
+  // A pool's new range can only give the Service an address. Its dry run parses the whole configuration again.
+  if (input.service.ingress.length === 0) yield* generatePoolFixes(input).take(MAX_POOL_CANDIDATES)
 }
 
 function generateConfigTypoFixes({ objects, namespace }: FixCandidateInput): Iterable<FixCandidate> {
@@ -293,15 +296,24 @@ function* generatePoolFixes({ service, objects, model, namespace, table }: FixCa
     yield { object: buildObject('IPAddressPool', 'first', { namespace, spec }), isNew: true, caution }
   }
 
-  const { pool: requestedPool } = parseAllocationRequest(service)
-  const acceptsAnyPool = requestedPool === ''
-  for (const pool of model.pools.filter(({ name }) => acceptsAnyPool || name === requestedPool)) {
+  const request = parseAllocationRequest(service, table)
+  const requestedIps = request.requested.ok ? request.requested.ips : []
+  for (const pool of model.pools) {
+    const isAskedFor = request.pool === '' ? pool.autoAssign || requestedIps.length > 0 : pool.name === request.pool
+    if (!isAskedFor || checkServiceAllocation(pool, service) !== null) continue
+
+    const ips = listAddressesAfterPool(pool, table)
+    const isWanted = (ip: Ip) =>
+      requestedIps.length > 0
+        ? requestedIps.some((requested) => isSameIp(requested, ip))
+        : service.clusterFamilies.includes(ip.family)
+    if (!ips.some(isWanted)) continue
+
     const object = objects.find(({ kind, metadata }) => kind === 'IPAddressPool' && metadata.name === pool.name)
     if (!object || isManagedByController(object)) continue
 
-    const range = findRangeAfterPool(pool, table)
-    if (range === null) continue
-
+    const texts = ips.map(formatIp)
+    const range = `${texts[0]}-${texts.at(-1)}`
     const caution = `Check first that no host or DHCP server uses ${range}.`
     const addresses = [...v.parse(PoolSpecFields, object['spec']).addresses, range]
     yield { object, patch: { spec: { addresses } }, caution }
@@ -309,12 +321,12 @@ function* generatePoolFixes({ service, objects, model, namespace, table }: FixCa
 }
 
 /**
- * Returns the address range that directly follows a pool. Returns null if that range is public, leaves the pool's /24
- * (or /120), or has an address that belongs to another pool or host.
+ * Returns the addresses that directly follow a pool. Returns none if one of them is public, lies outside the pool's /24
+ * (or /120), or belongs to another pool or host.
  */
-function findRangeAfterPool({ blocks }: Pool, table: AllocationTable): string | null {
+function listAddressesAfterPool({ blocks }: Pool, table: AllocationTable): readonly Ip[] {
   const lastRange = blocks.at(-1)?.range
-  if (!lastRange) return null
+  if (!lastRange) return []
 
   const { family, last: poolEnd } = lastRange
   const ips = Array.from({ length: POOL_EXTENSION_SIZE }, (_, index) => ({
@@ -324,11 +336,7 @@ function findRangeAfterPool({ blocks }: Pool, table: AllocationTable): string | 
 
   const differsOnlyInLastByte = (ip: Ip) => ip.bits >> 8n === poolEnd >> 8n
   const isUnused = (ip: Ip) => !table.findPool(ip) && !table.getExcluded(ip)
-  if (!ips.every((ip) => differsOnlyInLastByte(ip) && isNonPublic(ip) && isUnused(ip))) return null
-
-  const first = formatIp({ family, bits: poolEnd + 1n })
-  const last = formatIp({ family, bits: poolEnd + BigInt(POOL_EXTENSION_SIZE) })
-  return `${first}-${last}`
+  return ips.every((ip) => differsOnlyInLastByte(ip) && isNonPublic(ip) && isUnused(ip)) ? ips : []
 }
 
 function isNonPublic(ip: Ip): boolean {
