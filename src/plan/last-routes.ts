@@ -32,6 +32,16 @@ export function selectLiveRoutes(
   return routes.filter(({ peer, route }) => isSessionLive(node, peer, route.prefix.family, clusterState))
 }
 
+const nodePeersCache = new WeakMap<ConfigModel['peers'], Map<string, readonly Peer[]>>()
+
+/** Returns the BGPPeers that select a node. They are cached, because each node can have peers of its own. */
+export function listNodePeers(node: string, { peers }: ConfigModel): readonly Peer[] {
+  const cache = nodePeersCache.get(peers) ?? new Map<string, readonly Peer[]>()
+  const found = cache.get(node) ?? peers.filter(({ nodes }) => nodes.has(node))
+  nodePeersCache.set(peers, cache.set(node, found))
+  return found
+}
+
 /** Builds `ClusterState.liveBgpSessions` for programs that know the sessions from status objects instead of gossip. */
 export function indexLiveSessions(
   downSessions: readonly Readonly<{ node: string; peer: string }>[],
@@ -85,7 +95,7 @@ export function findLastRoutes(
   let successor: string | undefined
 
   for (const route of routes) {
-    const peer = clusterState.model.peers.find(({ name }) => name === route.peer)
+    const peer = listNodePeers(node, clusterState.model).find(({ name }) => name === route.peer)
     if (!peer || !findNodesThatMayPeerWith(peer, clusterState.model).has(node)) continue
 
     const found = findSuccessor(peer, route.route.prefix.family, search)
@@ -122,9 +132,10 @@ function findSuccessor(
   // 2. Nothing else replaces the route at an additional router, such as the upstream router of an edge node. A router is
   // additional if some node is configured for only this node's other routers, whatever the state of that node.
   const ownPeers = peers.filter((other) => isAdvertisedTo(other, node, search))
-  const foreignRouters = peers.filter((other) => !ownPeers.some((own) => isSameRouter(own, other)))
+  const isOwnRouter = (other: Peer) => ownPeers.some((own) => isSameRouter(own, other))
+  const foreignRouters = peers.filter((other) => !isOwnRouter(other))
   const excluded = [...thisRouter, ...foreignRouters]
-  const otherOwnRouters = peers.filter((other) => !excluded.includes(other))
+  const otherOwnRouters = peers.filter((other) => isOwnRouter(other) && !isSameRouter(other, peer))
   const isAdditional = otherOwnRouters.some((own) =>
     own.nodes.values().some((other) => isAdvertisedToOnly(own, other, search, excluded)),
   )
