@@ -335,8 +335,7 @@ function compareAddresses(
   if (added.length > 0) translation.review(root, `would also get ${added.join(', ')}`)
 
   const oldProtocols = translation.listOldProtocols(service, 'loadBalancer')
-  const newProtocols = listProtocols(after, snapshot)
-  if (oldProtocols.size === 0 && newProtocols.length === 0) {
+  if (oldProtocols.size === 0 && listProtocols(after, snapshot).length === 0) {
     translation.review(root, 'keeps its address, but nothing in the input announces it; add an advertisement')
   } else if (translation.oldAnnouncements.length === 0) {
     translation.reviewInput('the input does not say where the old load balancer announces, so that was not compared')
