@@ -39,19 +39,26 @@ function getKeys({ entries }: ManifestObjects): string[] {
   return entries.map(({ key }) => key)
 }
 
-test('loadManifests reads a directory recursively in bytewise path order, skipping hidden and non-manifest files', () =>
+test('loadManifests reads a directory recursively in bytewise path order, skipping internal and non-manifest files', () =>
   withTempFiles(
     {
       'b.yaml': buildServiceYaml('b'),
       'a/z.yml': buildServiceYaml('z'),
       'a.json': '{"apiVersion":"v1","kind":"Service","metadata":{"name":"a"}}',
       'a/.x.yaml': buildServiceYaml('hidden'),
+      '.status/services/d.yaml': buildServiceYaml('d'),
+      '..data/e.yaml': buildServiceYaml('e'),
       '.git/c.yaml': buildServiceYaml('c'),
       'README.md': buildServiceYaml('readme'),
     },
     async (dir) => {
       const read = await readPaths([dir], OPTIONS)
-      assert.deepEqual(getKeys(read), ['Service/default/a', 'Service/default/z', 'Service/default/b'])
+      assert.deepEqual(getKeys(read), [
+        'Service/default/a',
+        'Service/default/hidden',
+        'Service/default/z',
+        'Service/default/b',
+      ])
       assert.deepEqual(read.problems, [])
     },
   ))
@@ -198,15 +205,15 @@ test('loadManifests throws for an unreadable argument but only warns about an un
       return thrown instanceof OperationalError && thrown.message === `cannot read ${missing}: it does not exist`
     })
     const big = join(dir, 'big.yaml')
-    truncateSync(big, 33 * 1024 * 1024)
-    await assert.rejects(readPaths([big], OPTIONS), /big\.yaml has 34603008 bytes, which exceeds the limit/)
+    truncateSync(big, 257 * 1024 * 1024)
+    await assert.rejects(readPaths([big], OPTIONS), /big\.yaml has 269484032 bytes, which exceeds the limit/)
     symlinkSync(missing, join(dir, 'dangling.yaml'))
     symlinkSync('loop', join(dir, 'loop'))
     const read = await readPaths([dir], OPTIONS)
     assert.deepEqual(getKeys(read), ['Service/default/a'])
     const found = read.problems.map(({ severity, code, message }) => `${severity} ${code}: ${message}`)
     assert.deepEqual(found.toSorted(), [
-      `warning unreadable: ${big} has 34603008 bytes, which exceeds the limit of 33554432. Split it into several files.`,
+      `warning unreadable: ${big} has 269484032 bytes, which exceeds the limit of 268435456. Split it into several files.`,
       `warning unreadable: cannot read ${join(dir, 'dangling.yaml')}: it does not exist`,
       `warning unreadable: cannot read ${join(dir, 'loop')}: too many levels of symbolic links`,
     ])
@@ -220,10 +227,9 @@ test('loadManifests reads a named pipe, as created by shell process substitution
     assert.deepEqual(getKeys(read), ['Service/default/web'])
   }))
 
-test('loadManifests reports UTF-16 encoding only for files that may be relevant to MetalLB', () =>
+test('loadManifests reports UTF-16 without a byte order mark only for files that may be relevant to MetalLB', () =>
   withTempFiles({}, async (dir) => {
-    const write = (name: string, text: string) =>
-      writeFileSync(join(dir, name), Buffer.from(`\ufeff${text}`, 'utf16le'))
+    const write = (name: string, text: string) => writeFileSync(join(dir, name), Buffer.from(text, 'utf16le'))
     write('settings.json', '{"a": 1}')
     write('pools.yaml', buildServiceYaml('web', '{ type: LoadBalancer }'))
     const read = await readPaths([dir], OPTIONS)

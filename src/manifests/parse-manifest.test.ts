@@ -1,14 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { runToCompletion } from './parse-documents.ts'
 import { type ManifestFile, parseManifestFile } from './parse-manifest.ts'
 
 function parseText(text: string, file = 'a.yaml'): ManifestFile {
-  const steps = parseManifestFile({ file, bytes: Buffer.from(text) }, { namespace: 'metallb-system' })
-  for (;;) {
-    const step = steps.next()
-    if (step.done === true) return step.value
-  }
+  return runToCompletion(parseManifestFile({ file, bytes: Buffer.from(text) }, { namespace: 'metallb-system' }))
 }
 
 const listKeys = ({ entries }: ManifestFile): string[] => entries.map(({ key }) => key)
@@ -282,6 +279,34 @@ const PROBLEM_CASES: readonly ProblemCase[] = [
     text: `${buildServiceYaml('{name: a}')}---\nkind: [\n---\n${buildServiceYaml('{name: b}')}`,
     found: ['Service/default/a', 'Service/default/b'],
     problems: [['notYaml', '', 6]],
+    broken: true,
+  },
+  {
+    name: 'an object after an end marker',
+    text: `${buildServiceYaml('{name: a}')}...\n${buildServiceYaml('{name: b}')}`,
+    found: ['Service/default/a'],
+    problems: [['notYaml', '', 5]],
+    broken: true,
+  },
+  {
+    name: 'a LoadBalancer Service whose kind is in lower case',
+    text: 'apiVersion: v1\nkind: service\nmetadata: {name: a}\nspec: {type: LoadBalancer}',
+    found: [],
+    problems: [['unknownKind', '', 1]],
+    broken: true,
+  },
+  {
+    name: 'the second of two JSON objects',
+    text: '{"apiVersion": "v1", "kind": "Node", "metadata": {"name": "a"}}\n{"apiVersion": "v1",\n"kind": 7}',
+    found: ['Node//a'],
+    problems: [['notAnObject', 'kind', 3]],
+    broken: true,
+  },
+  {
+    name: 'an invalid item of a YAML List in the second document',
+    text: '# a\n---\nitems:\n- {apiVersion: v1, kind: Node, metadata: {name: a}}\n# b\n- apiVersion: v1\n  kind: 7\nkind: List',
+    found: ['Node//a'],
+    problems: [['notAnObject', 'kind', 7]],
     broken: true,
   },
   {

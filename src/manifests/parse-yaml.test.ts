@@ -3,12 +3,16 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { parseYamlDocument } from './parse-yaml.ts'
 
-// Scalars as kubectl parses them: YAML 1.1 for booleans and octal numbers, and YAML 1.2 for everything else.
+// Scalars as kubectl parses them: YAML 1.1 for booleans, and Go's notations for numbers.
 const SCALAR_CASES: readonly Readonly<{ text: string; value: unknown }>[] = [
   { text: '64500:50', value: '64500:50' },
   { text: '12:30:45', value: '12:30:45' },
   { text: '0755', value: 0o755 },
   { text: '0400', value: 0o400 },
+  { text: '0o17', value: 15 },
+  { text: '0B1', value: 1 },
+  { text: '0b2', value: '0b2' },
+  { text: '1e999', value: '1e999' },
   { text: '0x1F', value: 31 },
   { text: '-0b101', value: -5 },
   { text: '089', value: 89 },
@@ -174,11 +178,18 @@ const ERROR_CASES: readonly Readonly<{ name: string; text: string; code: string;
       message: /more than 100 levels/,
     },
     {
-      name: "more tokens than the budget for the text's length",
-      text: `[${'a,'.repeat(100_000)}`,
-      code: 'tooLarge',
-      offset: 153_330,
-      message: /The YAML exceeds the size limit/,
+      name: 'many aliases of one long string',
+      text: `[&a ${'x'.repeat(200_000)}${',*a'.repeat(100)}]`,
+      code: 'tooManyAliases',
+      offset: 200_152,
+      message: /or as many kilobytes/,
+    },
+    {
+      name: 'a merge of a string',
+      text: 'a: 1\n<<: defaults',
+      code: 'notYaml',
+      offset: 5,
+      message: /^The value of `<<` must be a mapping/,
     },
   ]
 for (const { name, text, code, offset, message } of ERROR_CASES) {
@@ -218,6 +229,15 @@ test('parseYamlDocument keeps the last duplicate key and suggests a missing --- 
       ],
     ],
   )
+})
+
+test('parseYamlDocument lets a merge overwrite the keys above it, and warns about that', () => {
+  const { value, diagnostics } = parseYamlDocument('a: 1\nb: 1\n<<: {a: 2, c: 2}\nc: 3')
+
+  const message =
+    'kubectl lets this `<<` overwrite the key a above it, but other tools do not. Write one `<<`, before the other keys.'
+  assert.deepEqual(value, { a: 2, b: 1, c: 3 })
+  assert.deepEqual(diagnostics, [{ severity: 'warning', code: 'duplicateKey', message, offset: 10 }])
 })
 
 for (const value of [

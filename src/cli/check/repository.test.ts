@@ -184,6 +184,18 @@ const CASES: readonly Readonly<{ name: string; files: Files; expected: readonly 
     skippedCount: 0,
   },
   {
+    name: 'check reads the documents after a long list of numbers',
+    files: { 'a.yaml': `values: [${'1, '.repeat(60_000)}1]\n---\n${buildPoolYaml('lan', '7')}` },
+    expected: ['a.yaml:6 error schema'],
+    skippedCount: 1,
+  },
+  {
+    name: "check ignores Calico's BGPPeer",
+    files: { 'a.yaml': LAN + buildPeerYaml('a').replace('metallb.io/v1beta2', 'projectcalico.org/v3') },
+    expected: [],
+    skippedCount: 0,
+  },
+  {
     name: 'check warns when a directory contains only Helm values',
     files: { 'values.yaml': 'a: b\n' },
     expected: [': warning nothingFound'],

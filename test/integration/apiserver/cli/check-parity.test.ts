@@ -1,11 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Checks that `metallb check` rejects exactly what a cluster rejects. The objects in the project's files are sent to an
- * API server with strict validation, and YAML texts are passed to kubectl. Errors that involve several objects are left
- * to the webhook tests.
+ * API server with strict validation. Errors that involve several objects are left to the webhook tests, and the forms of
+ * a file to kubectl-parity.test.ts.
  */
 import assert from 'node:assert/strict'
-import { spawnSync } from 'node:child_process'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -107,51 +106,3 @@ test("metallb check rejects no LoadBalancer Service in the project's files that 
   context.diagnostic(`${cases.length} objects`)
   assert.deepEqual(await findDifferences(cases, isFalsePositive), [])
 })
-
-const buildPoolYaml = (metadata: string, rest = '') =>
-  `apiVersion: metallb.io/v1beta1\nkind: IPAddressPool\nmetadata: {namespace: metallb-system, ${metadata}}\nspec: {addresses: [192.0.2.0/28]}\n${rest}`
-const POOL = buildPoolYaml('name: a')
-const buildServiceYaml = (metadata: string, spec: string, rest = '') =>
-  `apiVersion: v1\nkind: Service\nmetadata: {name: s${metadata}}\n${rest}spec: {type: LoadBalancer, ports: [{port: 80}]${spec}}\n`
-const buildListYaml = (items: string) => `apiVersion: v1\nkind: List\nitems:\n${items}`
-const ITEM = `- ${POOL.trimEnd().replaceAll('\n', '\n  ')}\n`
-
-/** Each case has a name, the YAML text, and whether it is rejected. */
-const YAML_CASES: readonly Readonly<{ name: string; text: string; isRejected: boolean }>[] = [
-  { name: 'a valid pool', text: POOL, isRejected: false },
-  {
-    name: 'an empty status as Go programs print it',
-    text: buildPoolYaml('name: a, creationTimestamp: null', 'status: {}\n'),
-    isRejected: false,
-  },
-  { name: 'an unknown status field', text: buildPoolYaml('name: a', 'status: {a: b}\n'), isRejected: true },
-  { name: 'an unknown spec field', text: POOL.replace('addresses', 'auto: true, addresses'), isRejected: true },
-  { name: 'annotations outside metadata', text: buildServiceYaml('', '', 'annotations: {a: b}\n'), isRejected: true },
-  { name: 'a misspelt metadata field', text: buildServiceYaml(', anotations: {a: b}', ''), isRejected: true },
-  { name: 'a misspelt spec field', text: buildServiceYaml('', ', loadBalancerIp: 192.0.2.1'), isRejected: true },
-  { name: 'a valid Service', text: buildServiceYaml('', ''), isRejected: false },
-  { name: 'a numeric annotation value', text: buildServiceYaml(', annotations: {a: 7}', ''), isRejected: true },
-  { name: 'a tab used as indentation', text: POOL.replace('spec: {', 'spec:\n\t{'), isRejected: true },
-  { name: 'a tab inside a flow mapping', text: POOL.replace('spec: {', 'spec: {\n\t\n  '), isRejected: false },
-  { name: 'a List', text: buildListYaml(ITEM), isRejected: false },
-  {
-    name: 'a nested List',
-    text: buildListYaml(`- apiVersion: v1\n  kind: List\n  items:\n  ${ITEM.replaceAll('\n', '\n  ')}`),
-    isRejected: true,
-  },
-  { name: 'a %YAML 1.1 directive', text: `%YAML 1.1\n---\n${POOL}`, isRejected: true },
-  { name: 'a %YAML 1.2 directive', text: `%YAML 1.2\n---\n${POOL}`, isRejected: true },
-  { name: 'a comment after the document separator', text: `--- # a\n${POOL}`, isRejected: false },
-  { name: 'a missing kind', text: POOL.replace(/kind.*\n/, ''), isRejected: true },
-  { name: 'an unknown kind', text: POOL.replace('IPAddressPool', 'IPAdressPool'), isRejected: true },
-  { name: 'a missing name', text: buildPoolYaml('labels: {}'), isRejected: true },
-  { name: 'a duplicate key', text: `${POOL}kind: IPAddressPool\n`, isRejected: false },
-]
-for (const { name, text, isRejected } of YAML_CASES) {
-  test(`metallb check and kubectl agree on the validity of a manifest with ${name}`, async () => {
-    const offline = await getCheckErrors(text, 'text.yaml')
-    const args = ['apply', '--dry-run=server', '--validate=strict', `--kubeconfig=${server.kubeconfig}`, '-f', '-']
-    const { status, stderr } = spawnSync(server.kubectl, args, { encoding: 'utf8', input: text })
-    assert.deepEqual([status !== 0, offline !== ''], [isRejected, isRejected], `${stderr}\n${offline}`)
-  })
-}

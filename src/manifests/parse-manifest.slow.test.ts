@@ -1,0 +1,26 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { runToCompletion } from './parse-documents.ts'
+import { parseManifestFile } from './parse-manifest.ts'
+
+const OPTIONS = { namespace: 'metallb-system', allowForeignDocuments: true }
+const parseText = (text: string) =>
+  runToCompletion(parseManifestFile({ file: 'a.yaml', bytes: Buffer.from(text) }, OPTIONS))
+
+/** Each line of a comment is two tokens, and the cheapest way to reach the limit of two million. */
+const buildComments = (tokens: number) => '#\n'.repeat(tokens / 2)
+const SERVICE = '{apiVersion: v1, kind: Service, metadata: {name: web}, spec: {type: LoadBalancer}}\n'
+
+test('parseManifestFile warns about an unrelated document that is too large, and reads the next one', () => {
+  const { entries, problems } = parseText(`${buildComments(2_000_002)}---\n${SERVICE}`)
+
+  assert.equal(entries.length, 1)
+  assert.partialDeepStrictEqual(problems, [{ severity: 'warning', code: 'tooLarge' }])
+})
+
+test('parseManifestFile applies the limit on tokens to each item of a List', () => {
+  const { entries, problems } = parseText(`kind: List\nitems:\n${`- ${SERVICE}${buildComments(2000)}`.repeat(1100)}`)
+
+  assert.deepEqual([entries.length, problems], [1100, []])
+})
