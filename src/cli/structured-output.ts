@@ -16,16 +16,8 @@ export function isStructuredFormat(format: string): boolean {
 export async function formatStructuredOutput(value: unknown, format: string): Promise<string | null> {
   if (format === 'json') return formatJsonOutput(value)
   if (format === 'yaml') {
-    const yaml = await import('yaml')
-    return yaml.stringify(value, {
-      // The output has no anchors, and each string stays on one line.
-      aliasDuplicateObjects: false,
-      lineWidth: 0,
-      blockQuote: false,
-      doubleQuotedAsJSON: true,
-      // Strings such as `yes` and `on` are quoted, because a YAML 1.1 parser would read them as booleans.
-      version: '1.1',
-    })
+    const { formatYaml } = await import('../manifests/format-yaml.ts')
+    return formatYaml(value)
   }
 
   if (!format.startsWith(JSONPATH_PREFIX)) return null

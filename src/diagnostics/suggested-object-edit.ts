@@ -76,12 +76,17 @@ export function quoteShellArgument(word: string): string {
   return /^[\w./:,=@-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`
 }
 
+/** Quotes the name of an object if YAML could read it as a number, a boolean or null. */
+function quoteName(name: string): string {
+  return /^(?:\d.*|y|n|yes|no|on|off|true|false|null)$/.test(name) ? `"${name}"` : name
+}
+
 /** Formats a Kubernetes object as YAML. Strings in the spec are quoted so that they are not parsed as another type. */
 function formatManifest({ apiVersion, kind, metadata: { name, namespace }, spec }: KubeObject): string {
   const lines = [
     `apiVersion: ${apiVersion}`,
     `kind: ${kind}`,
-    `metadata: {name: ${name}, namespace: ${namespace}}`,
+    `metadata: {name: ${quoteName(name)}, namespace: ${quoteName(namespace)}}`,
     `spec: ${JSON.stringify(spec)}`,
   ]
   return `${lines.join('\n')}\n`

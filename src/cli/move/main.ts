@@ -4,9 +4,9 @@
  */
 
 import { randomUUID } from 'node:crypto'
-import { stringify } from 'yaml'
 import { hasKubeErrorCode } from '../../kube/api.ts'
 import { OperationalError } from '../../lib/errors.ts'
+import { formatYaml } from '../../manifests/format-yaml.ts'
 import { formatServiceArgument } from '../../model/message-format.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { requireLeader } from '../cluster/installation.ts'
@@ -198,8 +198,7 @@ async function printDryRun({ context, client, options, moveId }: MoveRun, reques
       : buildRequestObject(request, { namespace: client.namespace, moveId })
 
   const { managedFields: _, ...metadata } = object.metadata ?? {}
-  // Kubernetes reads YAML 1.1, in which more strings need quotes than in YAML 1.2.
-  context.io.write(stringify({ ...object, metadata }, { version: '1.1', lineWidth: 0 }))
+  context.io.write(formatYaml({ ...object, metadata }))
   return EXIT_CODE.ok
 }
 

@@ -2,10 +2,10 @@
 /** Implements `control-plane manifest`, which prints the static Pod that provides the API server's VIP. */
 import { renameSync, rmSync, writeFileSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
-import { stringify } from 'yaml'
 import type { CommandIo } from '../../../cli/command-context.ts'
 import { createUsageError, EXIT_CODE } from '../../../cli/exit-codes-and-output.ts'
 import { getErrorCode, OperationalError } from '../../../lib/errors.ts'
+import { formatYaml } from '../../../manifests/format-yaml.ts'
 import { type ControlPlaneSettings, parseControlPlaneSettings } from '../../../model/node/control-plane.ts'
 import { buildStaticPod, type HostPorts } from './static-pod.ts'
 
@@ -66,7 +66,7 @@ export function formatManifest(options: ManifestOptions): string {
 
   requireDistinctPorts(hostPorts, settings)
   const pod = buildStaticPod({ settings, migrate, hostPorts, logLevel, image: selectImage(options) })
-  return HEADER + stringify(pod, { lineWidth: 0, version: '1.1' })
+  return HEADER + formatYaml(pod)
 }
 
 function selectImage(options: ManifestOptions): string {
