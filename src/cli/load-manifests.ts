@@ -10,13 +10,13 @@ import type { Problem } from '../lib/config-problem.ts'
 import { getNestedList, isRecord } from '../lib/unstructured.ts'
 import { comparePaths } from '../manifests/find-files.ts'
 import { isKindReadByMetallb } from '../manifests/kinds.ts'
+import { parseFirstDocument, runToCompletion } from '../manifests/parse-documents.ts'
 import {
   createUnreadableManifest,
   type ManifestFile,
   type NamedFileContent,
   parseManifestFile,
 } from '../manifests/parse-manifest.ts'
-import { parseYamlDocument } from '../manifests/parse-yaml.ts'
 import { createUnreadablePathError, type PathErrorHandler, readManifestsAtPath } from './read-path-arguments.ts'
 
 /** Options for loading manifests. `namespace` is the namespace in which metallb.io objects take effect. */
@@ -33,7 +33,7 @@ export const DEFAULT_METALLB_NAMESPACE = 'metallb-system'
 
 /**
  * Loads manifests in argument order. Directories are read recursively in bytewise path order (`*.yaml`, `*.yml` and
- * `*.json`, excluding hidden names). Files may also contain unrelated documents (see
+ * `*.json`). Files may also contain unrelated documents (see
  * manifests/unrelated-and-template-documents.ts). The patches listed in a kustomization.yaml are skipped.
  *
  * An unreadable file inside a directory produces a warning. Throws an OperationalError with code `unreadablePath` if an
@@ -93,20 +93,15 @@ const KUSTOMIZE_PATCH_FIELDS = ['patches', 'patchesStrategicMerge', 'patchesJson
 function findKustomizePatches({ file, bytes }: NamedFileContent): readonly string[] {
   if (!/^kustomization\.ya?ml$/.test(basename(file))) return []
 
-  const { value } = parseYamlDocument(String(bytes))
-  const patches = KUSTOMIZE_PATCH_FIELDS.flatMap((name) => getNestedList(value, name))
+  const parsed = parseFirstDocument(bytes)
+  if (!parsed.ok) return []
+
+  const patches = KUSTOMIZE_PATCH_FIELDS.flatMap((name) => getNestedList(parsed.value, name))
 
   // An entry is an object with a path, a path by itself, or the text of an inline patch, which has several lines.
   const entries = patches.map((patch) => (isRecord(patch) ? patch['path'] : patch))
   const paths = entries.filter((entry) => typeof entry === 'string').filter((entry) => !entry.includes('\n'))
   return paths.map((path) => join(dirname(file), path))
-}
-
-function runToCompletion<T>(steps: Generator<void, T>): T {
-  for (;;) {
-    const step = steps.next()
-    if (step.done) return step.value
-  }
 }
 
 /** Compares two problems by file, line and column, which is the order in which they are displayed. */

@@ -61,11 +61,19 @@ function statPath(path: string): Stats {
   }
 }
 
+/**
+ * Like kubectl, the CLI reads hidden files. It skips only the internals of Git, of a controller with `--manifests`, and
+ * of a mounted ConfigMap, whose `..data` holds each file a second time.
+ */
+const INTERNAL_NAME_PATTERN = /^\.(?:git$|status$|\.)/
+
 function listManifests(dir: string, onError: PathErrorHandler): readonly string[] {
   const fail = (path: string, thrown: unknown): void =>
     onError(createUnreadablePathError(path, describeFileError(thrown), thrown))
   try {
-    return [...walkManifestFiles(dir, { fail })].toSorted(comparePaths)
+    return [...walkManifestFiles(dir, { skip: (name) => INTERNAL_NAME_PATTERN.test(name), fail })].toSorted(
+      comparePaths,
+    )
   } catch (thrown) {
     throw createUnreadablePathError(dir, describeFileError(thrown), thrown)
   }

@@ -4,50 +4,28 @@ import type { TextDiagnostic } from './problem-codes.ts'
 
 // YAML 1.2 §5.1 and RFC 8259 §7 both forbid these characters. NUL usually indicates UTF-16 without a byte order mark.
 // oxlint-disable-next-line no-control-regex
-const CONTROL_CHARACTER_PATTERN = /[\u0000-\u0008\u000b\u000c\u000e-\u001f\u007f]/
+const CONTROL_CHARACTER_PATTERN = /[\u0000-\u0008\u000b\u000c\u000e-\u001f]/
+
+const ENCODINGS_BY_BYTE_ORDER_MARK: Readonly<Record<string, string>> = { '255,254': 'utf-16le', '254,255': 'utf-16be' }
 
 /**
- * Decodes a manifest file as UTF-8 and drops a byte order mark. `diagnostic` is set if the file has another encoding or
- * contains control characters.
+ * Decodes a file as kubectl does: as UTF-16 if it starts with that byte order mark, and otherwise as UTF-8. `diagnostic`
+ * is an error for a control character, or a warning for bytes that are not UTF-8, which become U+FFFD.
  */
 export function decodeManifestText(bytes: Uint8Array): Readonly<{ text: string; diagnostic?: TextDiagnostic }> {
-  const utf16 = detectUtf16(bytes)
-  if (utf16 !== null) {
-    return {
-      text: new TextDecoder(utf16).decode(bytes),
-      diagnostic: createNotTextError('The file is encoded as UTF-16. Save it as UTF-8.', 0),
-    }
-  }
-
-  const text = new TextDecoder('utf-8').decode(bytes)
-  // Valid UTF-8 may also contain U+FFFD, so the bytes are checked as well.
-  const replaced = text.indexOf('\ufffd')
-  if (replaced >= 0 && !isUtf8(bytes)) {
-    return { text, diagnostic: createNotTextError('These bytes are not UTF-8. Save the file as UTF-8.', replaced) }
-  }
+  const encoding = ENCODINGS_BY_BYTE_ORDER_MARK[bytes.subarray(0, 2).join()]
+  const text = new TextDecoder(encoding).decode(bytes)
 
   const control = CONTROL_CHARACTER_PATTERN.exec(text)
-  if (!control) return { text }
-
-  const code = control[0].charCodeAt(0).toString(16).toUpperCase().padStart(4, '0')
-  return {
-    text,
-    diagnostic: createNotTextError(
-      `The control character U+${code} is not allowed in a manifest. Remove it.`,
-      control.index,
-    ),
+  if (control) {
+    const code = control[0].charCodeAt(0).toString(16).toUpperCase().padStart(4, '0')
+    const message = `The control character U+${code} is not allowed. Remove it, or save the file as UTF-8.`
+    return { text, diagnostic: { severity: 'error', code: 'notText', message, offset: control.index } }
   }
-}
 
-/** Detects UTF-16 by its byte order mark. */
-function detectUtf16(bytes: Uint8Array): 'utf-16le' | 'utf-16be' | null {
-  if (bytes[0] === 0xff && bytes[1] === 0xfe) return 'utf-16le'
-  if (bytes[0] === 0xfe && bytes[1] === 0xff) return 'utf-16be'
-  return null
-}
-
-function createNotTextError(message: string, offset: number): TextDiagnostic {
-  return { severity: 'error', code: 'notText', message, offset }
+  if (encoding || isUtf8(bytes)) return { text }
+  const message = 'These bytes are not UTF-8, so they are read as U+FFFD. Save the file as UTF-8.'
+  return { text, diagnostic: { severity: 'warning', code: 'notText', message, offset: text.indexOf('\ufffd') } }
 }
 
 /** Maximum length of user-supplied text in a message. */

@@ -5,10 +5,11 @@
  */
 
 import { createProblemWithoutObject, type ObjectRef, type Problem } from '../lib/config-problem.ts'
-import { buildObjectKey, type KubeObject, toObjectRef } from '../lib/kube-object.ts'
-import { isRecord } from '../lib/unstructured.ts'
+import { buildObjectKey, getUnvalidatedRef, type KubeObject, toObjectRef } from '../lib/kube-object.ts'
+import { isRecord, type UnstructuredObject } from '../lib/unstructured.ts'
+import { quoteForMessage } from './decode-text.ts'
 import { type EmbeddedAnnotations, findEmbeddedAnnotations } from './embedded-annotations.ts'
-import { isMetallbIoGroup } from './kinds.ts'
+import { findIntendedType, isMetallbIoGroup } from './kinds.ts'
 import { OBJECT_META_SCHEMA } from './object-meta-schema.ts'
 import { type FieldPath, pruneAndDefault, type StructuralSchema, type UnknownField } from './prune-and-default.ts'
 import { toUnknownFieldProblems } from './schema-problems.ts'
@@ -76,13 +77,16 @@ function extractItem(
     return { foreign: NON_KUBERNETES_DOCUMENTS_LABEL }
   }
 
+  const typeProblem = checkForMistypedObject(item)
+  if (typeProblem) return { broken: true, problems: [typeProblem] }
+
   const foreignKind = isRelevantKind ? getForeignKind(item, isRelevantKind) : undefined
   if (foreignKind !== undefined) {
     return { foreign: foreignKind, embeddedAnnotations: allowForeignDocuments ? findEmbeddedAnnotations(item) : [] }
   }
 
   // If files may contain arbitrary YAML, an item of ours may be a template that still has placeholders.
-  const isOurs = !allowForeignDocuments || isMetallbRelated(item)
+  const isOurs = !allowForeignDocuments || [item].flat().some(isMetallbRelated)
   const mayBeTemplate = allowForeignDocuments && isOurs && isRecord(item)
   const unrenderedReason = mayBeTemplate ? checkForPlaceholders(item) : null
   const parsed = parseKubeObject(item, namespace)
@@ -108,6 +112,25 @@ function extractItem(
   const usable = checked.ok ? { object: checked.object } : { object: null, rest: checked.rest }
   const extracted = { key: buildObjectKey(ref.kind, ref.namespace, ref.name), ref, ...usable }
   return { extracted, problems: [...problems, ...checkUnknownServiceFields(item, ref)] }
+}
+
+/** Reports a LoadBalancer Service, a MetalLB object or a List of them that a typo would make pass as unrelated. */
+function checkForMistypedObject(item: unknown): Problem | undefined {
+  if (!isRecord(item)) return undefined
+  const { apiVersion, kind, items } = item
+  if (typeof apiVersion !== 'string' || typeof kind !== 'string') return undefined
+
+  const hasOurItems = Array.isArray(items) && items.some(isMetallbRelated)
+  const intended = hasOurItems ? 'kind List' : findIntendedType(apiVersion, kind, asksForLoadBalancer(item))
+  if (!intended) return undefined
+
+  const message = `${quoteForMessage(apiVersion)} has no kind ${quoteForMessage(kind)}. Use ${intended}.`
+  return { ...createProblemWithoutObject('error', 'unknownKind', message), object: getUnvalidatedRef(item) }
+}
+
+/** Reports whether an object has the type LoadBalancer, even if it misspells the field `type`. */
+function asksForLoadBalancer({ spec }: UnstructuredObject): boolean {
+  return isRecord(spec) && Object.values(spec).includes('LoadBalancer')
 }
 
 /**
@@ -179,8 +202,7 @@ const NESTED_LIST_RESULT: ExtractionResult = {
 
 /** Reports unknown fields of a LoadBalancer Service, such as `annotations` outside of metadata. */
 function checkUnknownServiceFields(item: unknown, ref: ObjectRef): readonly Problem[] {
-  if (!isRecord(item) || ref.kind !== 'Service') return []
-  if (!isRecord(item['spec']) || item['spec']['type'] !== 'LoadBalancer') return []
+  if (!isRecord(item) || ref.kind !== 'Service' || !asksForLoadBalancer(item)) return []
 
   const unknown: UnknownField[] = []
   pruneAndDefault(item, SERVICE_SCHEMA, { path: [], onUnknown: (field) => unknown.push(field) })

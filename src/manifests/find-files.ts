@@ -7,10 +7,10 @@ import type { ManifestProblemCode } from './problem-codes.ts'
 import { describeFileError } from './store/errors.ts'
 
 /**
- * Maximum size of a manifest file; larger files are rejected without being read. 10,000 Services need 5 MB, so a file
- * of this size is a mistake.
+ * Maximum size of a manifest file; larger files are rejected without being read. The export of 10,000 Services with
+ * 50,000 Pods has about 100 MB as JSON.
  */
-export const MAX_MANIFEST_BYTES = 32 * 1024 * 1024
+export const MAX_MANIFEST_BYTES = 256 * 1024 * 1024
 /**
  * Maximum number of manifests and directories to visit. Symbolic links can lead to the whole file system, or to the
  * same files by millions of paths.
@@ -49,18 +49,18 @@ export function readFileIfChanged(path: string, knownId?: string): FileReadResul
 }
 
 /**
- * Callbacks for a directory walk. `enter` is called before a directory is listed, and `fail` for each path within it
- * that cannot be read.
+ * Callbacks for a directory walk. `skip` selects the files and directories to leave out. `enter` is called before a
+ * directory is listed, and `fail` for each path within it that cannot be read.
  */
 type WalkCallbacks = Readonly<{
+  skip(name: string): boolean
   enter?(dir: string): void
   fail(path: string, thrown: unknown): void
 }>
 
 /**
- * Yields the paths of all YAML and JSON files in a directory tree, except hidden ones, which editors use for backup
- * copies. Symbolic links to directories are followed unless they lead back to an ancestor. Throws if the root cannot be
- * read or the tree has more than MAX_VISITED_PATHS entries.
+ * Yields the paths of all YAML and JSON files in a directory tree. Symbolic links to directories are followed unless
+ * they lead back to an ancestor. Throws if the root cannot be read or the tree has more than MAX_VISITED_PATHS entries.
  *
  * Only the recursion passes the last two parameters: `ancestorIds` identifies the directories above `dir` by device and
  * inode, and `seen` counts the paths of the whole walk.
@@ -78,7 +78,7 @@ export function* walkManifestFiles(
 
   visitor.enter?.(dir)
   for (const entry of readdirSync(dir, { withFileTypes: true })) {
-    if (entry.name.startsWith('.')) continue
+    if (visitor.skip(entry.name)) continue
     const path = join(dir, entry.name)
 
     try {

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import { findClosestMatch } from '../lib/did-you-mean.ts'
 import { CRD_SCHEMAS } from './crd-schemas.generated.ts'
 
 /** Returns the API group of an `apiVersion`, or '' for the core group. */
@@ -26,6 +27,23 @@ export function isMetallbCrdGroup(apiVersion: string): boolean {
  */
 export function isMetallbIoGroup(apiVersion: string): boolean {
   return getApiGroup(apiVersion) === 'metallb.io'
+}
+
+/** Matches the `apiVersion` of a built-in API group such as `apps`. The group of a CRD must contain a dot. */
+const BUILT_IN_API_VERSION_PATTERN = /^[\w/]+$/
+
+/**
+ * Returns the apiVersion or kind that an object should have, as a phrase, if its own ones are evidently a mistake for a
+ * type that MetalLB reads. Another project's kind of the same name, such as Calico's BGPPeer, is no mistake.
+ */
+export function findIntendedType(apiVersion: string, kind: string, isLoadBalancer: boolean): string | undefined {
+  const isBuiltIn = BUILT_IN_API_VERSION_PATTERN.test(apiVersion)
+  const isService = apiVersion === 'v1' && kind === 'Service'
+  if (isBuiltIn && isLoadBalancer && !isService) return 'apiVersion v1 and kind Service'
+
+  const group = Object.keys(CRD_SCHEMAS).find((name) => Object.hasOwn(CRD_SCHEMAS[name] ?? {}, kind))
+  if (!group || isMetallbCrdGroup(apiVersion)) return undefined
+  return isBuiltIn || findClosestMatch(getApiGroup(apiVersion), [group]) ? `the API group ${group}` : undefined
 }
 
 const CORE_KINDS: ReadonlySet<string> = new Set(['Node', 'Namespace', 'Service', 'Secret', 'ConfigMap'])

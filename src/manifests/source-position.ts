@@ -104,7 +104,7 @@ const MAX_REPARSED_TOKENS = 300_000
 function isCheapToReparse(document: string): boolean {
   if (document.length < SMALL_DOCUMENT_CHARS) return true
 
-  // Hand-written manifests have fewer than 0.6 tokens per character; see `getYamlTokenBudget`.
+  // Hand-written manifests have fewer than 0.6 tokens per character, while malicious text such as `a,a,a,` has 1.5.
   let tokenBudget = Math.min(MAX_REPARSED_TOKENS, 500 + document.length * 0.6)
   for (const _ of new Lexer().lex(document)) {
     tokenBudget--

@@ -20,6 +20,9 @@ type CachedFile = Readonly<{ id: string; file: ManifestFile }>
 
 type ManifestCacheOptions = Readonly<{ root: string; namespace: string; watcher: DirectoryWatcher }>
 
+/** Editors and atomic writes use hidden names for their copies, which a daemon must not act on. */
+const isHidden = (name: string): boolean => name.startsWith('.')
+
 /** Caches the parsed manifest files of a directory and reloads those that change. */
 export class ManifestCache {
   readonly #options: ManifestCacheOptions
@@ -93,7 +96,7 @@ export class ManifestCache {
     }
 
     try {
-      for (const path of walkManifestFiles(root, { enter: (dir) => watcher.add(dir), fail })) {
+      for (const path of walkManifestFiles(root, { skip: isHidden, enter: (dir) => watcher.add(dir), fail })) {
         paths.add(path)
         yield
       }
