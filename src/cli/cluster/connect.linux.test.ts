@@ -1,17 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Tests the CLI's API client against a scripted HTTPS server on the loopback interface. */
 import assert from 'node:assert/strict'
+import { execFile } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { copyFileSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { createServer as createHttpServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
 import { createServer } from 'node:https'
-import { connect as connectTcp } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, type TestContext, test } from 'node:test'
+import { TLSSocket } from 'node:tls'
+import { promisify } from 'node:util'
 import { gzipSync } from 'node:zlib'
 import { generateCertificates } from '../../../test/framework/apiserver/credentials.ts'
-import type { KubeRequest } from '../../kube/api.ts'
+import { startHttpProxy, startSocksProxy } from '../../../test/framework/fake/proxies.ts'
+import { hasKubeErrorCode, type KubeRequest } from '../../kube/api.ts'
 import { NODES } from '../../kube/api-resources.ts'
 import { listAllObjects } from '../../kube/list.ts'
 import { OperationalError } from '../../lib/errors.ts'
@@ -33,7 +36,8 @@ type Setup = Readonly<{
 const GET: KubeRequest = { method: 'GET', path: '/api/v1/nodes' }
 const directory = mkdtempSync(join(tmpdir(), 'cli-connect-'))
 after(() => rmSync(directory, { recursive: true }))
-const { certFile, keyFile } = await generateCertificates(directory, ['127.0.0.1'])
+const { certFile, keyFile } = await generateCertificates(directory, ['127.0.0.1', '192.0.2.2', '2001:db8::2'])
+const SERVER_TLS = { cert: readFileSync(certFile), key: readFileSync(keyFile) }
 
 async function listen(t: TestContext, server: Server): Promise<number> {
   await once(server.listen(0, '127.0.0.1'), 'listening')
@@ -45,7 +49,7 @@ async function setUp(t: TestContext, { respond = (response) => response.end('{}'
   const requests: IncomingMessage[] = []
   const server = setup.isPlainHttp
     ? createHttpServer()
-    : createServer({ cert: readFileSync(certFile), key: readFileSync(keyFile) })
+    : createServer({ ...SERVER_TLS, requestCert: true, rejectUnauthorized: false })
   server.on('request', (request: IncomingMessage, response: ServerResponse) => {
     requests.push(request)
     respond(response, request)
@@ -62,7 +66,7 @@ async function setUp(t: TestContext, { respond = (response) => response.end('{}'
   writeFileSync(kubeconfig, JSON.stringify(content))
   const cluster = connect({ kubeconfig, ...setup.options }, setup.env ?? {})
   t.after(() => cluster.api.close())
-  return { cluster, api: cluster.api, requests, port }
+  return { cluster, api: cluster.api, requests, port, kubeconfig }
 }
 
 const buildPluginUser = (script: string) => ({ exec: { command: process.execPath, args: ['-e', script] } })
@@ -115,18 +119,206 @@ test('the client runs an exec credential plugin again after it has failed', asyn
   assert.equal(requests[0]?.headers.authorization, 'Bearer second')
 })
 
-test('the client tunnels through HTTPS_PROXY', async (t) => {
-  const proxy = createHttpServer()
-  const env = { HTTPS_PROXY: `http://127.0.0.1:${await listen(t, proxy)}` }
-  const { api, port } = await setUp(t, { env, cluster: { server: 'https://kubernetes.default.svc' } })
-  proxy.on('connect', (_request, socket) => {
-    socket.write('HTTP/1.1 200 OK\r\n\r\n')
-    const upstream = connectTcp(port, '127.0.0.1')
-    for (const stream of [socket, upstream]) stream.on('error', () => {})
-    socket.pipe(upstream).pipe(socket)
+/** Issues a client certificate, which the server can tell from others by its `address`. */
+async function issueClientCertificate(address: string) {
+  mkdirSync(join(directory, address), { recursive: true })
+  return await generateCertificates(join(directory, address), [address])
+}
+
+/** Responds with the address in the client's certificate. */
+function echoClientAddress(response: ServerResponse, { socket }: IncomingMessage): void {
+  assert(socket instanceof TLSSocket)
+  response.end(JSON.stringify(socket.getPeerCertificate().subjectaltname?.split(':').at(-1)))
+}
+
+const RENEWALS = [
+  { name: 'in its file', user: { 'client-certificate': 'client.crt', 'client-key': 'client.key' } },
+  {
+    name: 'by a credential plugin',
+    user: buildPluginUser(`
+      const read = (name) => fs.readFileSync(path.join(${JSON.stringify(directory)}, name), 'utf8')
+      const status = { clientCertificateData: read('client.crt'), clientKeyData: read('client.key') }
+      console.log('%j', { status: { ...status, expirationTimestamp: '2020-01-01T00:00:00Z' } })`),
+  },
+]
+for (const { name, user } of RENEWALS) {
+  test(`the client presents a certificate that was renewed ${name}`, async (t) => {
+    const { api } = await setUp(t, { user, respond: echoClientAddress })
+
+    for (const address of ['192.0.2.11', '192.0.2.12']) {
+      const issued = await issueClientCertificate(address)
+      copyFileSync(issued.certFile, join(directory, 'client.crt'))
+      copyFileSync(issued.keyFile, join(directory, 'client.key'))
+
+      assert.equal(await api.request(GET), address)
+    }
   })
-  assert.deepEqual(await api.request(GET), {})
+}
+
+function buildOidcUser(expiresInSeconds: number) {
+  const claims = Buffer.from(JSON.stringify({ exp: Date.now() / 1000 + expiresInSeconds })).toString('base64url')
+  const config = { 'id-token': `e30.${claims}.c2ln`, 'refresh-token': 'r', 'client-id': 'c', 'idp-issuer-url': 'x' }
+  return { 'auth-provider': { name: 'oidc', config } }
+}
+
+test('the client sends an OIDC token that has not expired', async (t) => {
+  const user = buildOidcUser(600)
+  const { api, requests } = await setUp(t, { user })
+  await api.request(GET)
+  assert.equal(requests[0]?.headers.authorization, `Bearer ${user['auth-provider'].config['id-token']}`)
 })
+
+/** Starts a proxy and an API server behind it. `server` is the URL under which the kubeconfig knows that server. */
+async function setUpWithProxy(t: TestContext, scheme: string, server: string, setup: Setup = {}) {
+  const getPort = (): number => client.port
+  const proxy = scheme.startsWith('socks')
+    ? await startSocksProxy(getPort)
+    : await startHttpProxy(getPort, scheme === 'https' ? SERVER_TLS : undefined)
+  t.after(() => proxy.close())
+
+  const cluster = { server, 'proxy-url': `${scheme}://me:p%40ss@127.0.0.1:${proxy.port}` }
+  const client = await setUp(t, { ...setup, cluster, isPlainHttp: server.startsWith('http:') })
+  return { ...client, proxy }
+}
+
+const TUNNELS = [
+  { scheme: 'socks5', server: 'https://192.0.2.2:6443', target: '192.0.2.2:6443' },
+  { scheme: 'socks5', server: 'https://kubernetes.default.svc', target: 'kubernetes.default.svc:443' },
+  { scheme: 'socks5h', server: 'https://[2001:db8::2]', target: '20010db8000000000000000000000002:443' },
+  { scheme: 'http', server: 'https://[2001:db8::2]:6443', target: '[2001:db8::2]:6443' },
+  { scheme: 'http', server: 'http://192.0.2.2', target: '192.0.2.2:80' },
+  { scheme: 'https', server: 'https://192.0.2.2:6443', target: '192.0.2.2:6443' },
+]
+for (const { scheme, server, target } of TUNNELS) {
+  test(`the client reaches ${server} through a ${scheme} proxy, and reuses the tunnel`, async (t) => {
+    const large = 'x'.repeat(2 ** 20)
+    const { api, proxy } = await setUpWithProxy(t, scheme, server, {
+      respond: (response) => response.end(JSON.stringify(large)),
+    })
+
+    assert.deepEqual([await api.request(GET), await api.request(GET)], [large, large])
+    assert.deepEqual(proxy.requests, [{ target, credentials: 'me:p@ss' }])
+  })
+}
+
+for (const scheme of ['socks5', 'http']) {
+  test(`the client verifies the server's address behind a ${scheme} proxy`, async (t) => {
+    const { api, requests } = await setUpWithProxy(t, scheme, 'https://192.0.2.3')
+    await assert.rejects(api.request(GET), /not valid for this host name/)
+    assert.deepEqual(requests, [])
+  })
+
+  test(`the client works behind a ${scheme} proxy if the server answers while the client is stalled`, async (t) => {
+    const { kubeconfig } = await setUpWithProxy(t, scheme, 'https://192.0.2.2')
+    // The client is another process, which loses the CPU before each of its ticks while the servers keep running.
+    const script = `
+      const { connect } = await import(${JSON.stringify(import.meta.resolve('./connect.ts'))})
+      const { api } = connect({ kubeconfig: ${JSON.stringify(kubeconfig)}, requestTimeout: 0 }, {})
+      const stall = () => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 10)
+      async_hooks.createHook({ init: (_, type) => type === 'TickObject' && stall() }).enable()
+      console.log(await api.request(${JSON.stringify(GET)}))`
+
+    // The process must also exit by itself, although it leaves its tunnel open.
+    const { stdout } = await promisify(execFile)(process.execPath, ['--input-type=module', '-e', script])
+    assert.equal(stdout, '{}\n')
+  })
+
+  test(`--request-timeout ends the wait for a silent ${scheme} proxy`, async (t) => {
+    const proxy = createHttpServer()
+    proxy.on('connect', () => {}).on('clientError', () => {})
+    proxy.on('connection', (socket) => t.after(() => socket.destroy()))
+    const cluster = { 'proxy-url': `${scheme}://127.0.0.1:${await listen(t, proxy)}` }
+    const { api } = await setUp(t, { cluster, options: { requestTimeout: 50 } })
+
+    await assert.rejects(api.request(GET), (error) => hasKubeErrorCode(error, 'timeout'))
+  })
+}
+
+test('the client tunnels through HTTPS_PROXY, and repeats a GET that a reused tunnel has lost', async (t) => {
+  const proxy = await startHttpProxy(() => port)
+  t.after(() => proxy.close())
+  let count = 0
+  const { api, port } = await setUp(t, {
+    env: { HTTPS_PROXY: `http://127.0.0.1:${proxy.port}` },
+    cluster: { server: 'https://kubernetes.default.svc' },
+    respond: (response) => (++count === 2 ? response.destroy() : response.end('{}')),
+  })
+
+  assert.deepEqual([await api.request(GET), await api.request(GET), proxy.requests.length], [{}, {}, 2])
+})
+
+test("the client reports a proxy's refusal", async (t) => {
+  const proxy = createHttpServer().on('connect', (_request, socket) => socket.end('HTTP/1.1 407 Log In\r\n\r\n'))
+  const { api } = await setUp(t, { cluster: { 'proxy-url': `http://127.0.0.1:${await listen(t, proxy)}` } })
+  await assert.rejects(api.request(GET), /the proxy 127\.0\.0\.1:\d+ opened no tunnel: 407 Log In$/)
+})
+
+/** Refuses the first `times` requests, and echoes the body of later ones. The default delay is a millisecond. */
+function refuseFirst(times: number, { code = 429, retryAfterSeconds = 0.001 } = {}): Setup {
+  let count = 0
+  const status = JSON.stringify({ kind: 'Status', details: { retryAfterSeconds } })
+  return {
+    respond: (response, request) => (++count <= times ? response.writeHead(code).end(status) : request.pipe(response)),
+  }
+}
+
+const REPEATED_REQUESTS: readonly Readonly<{ name: string; request: KubeRequest }>[] = [
+  { name: 'a read', request: GET },
+  { name: 'a write', request: { method: 'PATCH', path: '/api/v1/nodes/a', body: { a: 1 } } },
+  { name: 'a proxied call', request: { method: 'GET', path: '/api/v1/namespaces/a/services/b/proxy/c' } },
+]
+for (const { name, request } of REPEATED_REQUESTS) {
+  test(`the client repeats ${name} after each of ten responses with status 429`, async (t) => {
+    const { api, requests } = await setUp(t, refuseFirst(10))
+    assert.deepEqual([await api.request(request), requests.length], [request.body ?? null, 11])
+  })
+}
+
+test('the client repeats a streamed request after status 429, and opens the stream once', async (t) => {
+  const { api, requests } = await setUp(t, refuseFirst(1))
+  const onOpen = t.mock.fn()
+  await Array.fromAsync(api.stream({ ...GET, query: { watch: '1' }, onOpen }))
+  assert.deepEqual([requests.length, onOpen.mock.callCount()], [2, 1])
+})
+
+const RETRIES = [
+  { name: 'repeats a request after a 503 with a delay', setup: refuseFirst(1, { code: 503 }), sent: 2, ok: true },
+  {
+    name: 'repeats a request after a 429 without a delay, as the live API sends it',
+    setup: refuseFirst(1, { retryAfterSeconds: 0 }),
+    sent: 2,
+    ok: true,
+  },
+  { name: 'gives up after ten repetitions', setup: refuseFirst(11), sent: 11, ok: false },
+  { name: 'gives up at a 503 without a delay', setup: refuseFirst(1, { code: 503, retryAfterSeconds: 0 }), sent: 1 },
+  { name: 'gives up at a delay of an hour', setup: refuseFirst(1, { retryAfterSeconds: 3600 }), sent: 1 },
+  {
+    name: 'gives up at a delay beyond --request-timeout',
+    setup: { ...refuseFirst(1, { retryAfterSeconds: 30 }), options: { requestTimeout: 20_000 } },
+    sent: 1,
+  },
+]
+for (const { name, setup, sent, ok = false } of RETRIES) {
+  test(`the client ${name}`, async (t) => {
+    const { api, requests } = await setUp(t, setup)
+    const [result] = await Promise.allSettled([api.request(GET)])
+    assert.deepEqual({ ok: result.status === 'fulfilled', sent: requests.length }, { ok, sent })
+  })
+}
+
+for (const cause of ['cancelled', 'closed']) {
+  test(`the client stops waiting for Retry-After when it is ${cause}`, { timeout: 30_000 }, async (t) => {
+    const controller = new AbortController()
+    const stop = (): void => (cause === 'closed' ? api.close() : controller.abort())
+    const { api, requests } = await setUp(t, {
+      respond: (response) => response.writeHead(429, { 'Retry-After': '50' }).end(() => setTimeout(stop, 50)),
+    })
+
+    const sent = api.request({ ...GET, signal: controller.signal })
+    await assert.rejects(sent, (error) => hasKubeErrorCode(error, 'aborted'))
+    assert.equal(requests.length, 1)
+  })
+}
 
 test("--request-timeout=0 disables a request's own timeout", async (t) => {
   const { api } = await setUp(t, {
@@ -196,6 +388,26 @@ const ERRORS: readonly Readonly<{ name: string; setup: Setup; request?: KubeRequ
     name: 'a missing client certificate',
     setup: { user: { 'client-certificate': 'missing.crt' } },
     expected: /^cannot use context "x": .*missing\.crt/,
+  },
+  {
+    name: 'an expired OIDC token',
+    setup: { user: buildOidcUser(-60) },
+    expected: /^cannot use context "x": its OIDC token is missing or has expired; run "kubectl version" with/,
+  },
+  {
+    name: 'an auth provider that kubectl has removed',
+    setup: { user: { 'auth-provider': { name: 'gcp' } } },
+    expected: /^cannot use context "x": the auth provider "gcp" is not supported/,
+  },
+  {
+    name: 'an unreachable proxy, without its password',
+    setup: { cluster: { 'proxy-url': 'socks5://me:secret@127.0.0.1:1' } },
+    expected: /: the proxy 127\.0\.0\.1:1 opened no tunnel: connect ECONNREFUSED 127\.0\.0\.1:1\. Check/,
+  },
+  {
+    name: 'an unsupported kind of proxy',
+    setup: { cluster: { 'proxy-url': 'ftp://127.0.0.1:1' } },
+    expected: /^cannot use context "x": the proxy's URL must start with http:, https: or socks5:/,
   },
   {
     name: 'a missing credential plugin',
