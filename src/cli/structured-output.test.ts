@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { formatStructuredOutput } from './structured-output.ts'
 
 const ITEMS = [
-  { name: 'a', state: 'Pending', addresses: [] },
+  { name: 'a', state: 'Pending', addresses: [], labels: { 'a.io/b': 'c', d: 'e' } },
   { name: 'b', state: 'Announced', addresses: ['192.0.2.1', '2001:db8::1'] },
 ]
 
@@ -14,6 +14,10 @@ const TEMPLATE_CASES = [
   { name: 'the last item', template: '{.items[-1].name}', expected: 'b' },
   { name: 'a filter', template: '{.items[?(@.state=="Pending")].name}', expected: 'a' },
   { name: 'a list', template: '{.items[1].addresses}', expected: '["192.0.2.1","2001:db8::1"]' },
+  { name: 'an item from the end', template: '{.items[-2].name}', expected: 'a' },
+  { name: 'a literal in single quotes', template: "{'\\n'}", expected: '\n' },
+  { name: 'a field with an escaped dot', template: '{.items[0].labels.a\\.io/b}', expected: 'c' },
+  { name: 'a filter on a nested field', template: '{.items[?(@.labels.d=="e")].name}', expected: 'a' },
   { name: 'a missing field', template: '{.nothing}', expected: '' },
   {
     name: 'nested ranges with literals',
@@ -27,7 +31,7 @@ for (const { name, template, expected } of TEMPLATE_CASES) {
   })
 }
 
-for (const template of ['{.items', '{end}', '{range .items[*]}', '{"a" b}', '{.items[?(@.name==)]}']) {
+for (const template of ['{.items', '{end}', '{range .items[*]}', '{"a" b}', '{.items[?(@.name==)]}', '{.items[2]}', '{.items^}']) {
   test(`-o jsonpath rejects the template ${template}`, async () => {
     await assert.rejects(formatStructuredOutput({ items: ITEMS }, `jsonpath=${template}`), /invalid JSONPath template/)
   })
