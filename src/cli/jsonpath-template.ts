@@ -1,37 +1,29 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Renders kubectl's JSONPath templates: text, `{.path}`, `{"literal"}` and `{range .path}…{end}`. */
-import { JSONPath } from 'jsonpath-plus'
-import { getErrorMessage } from '../lib/errors.ts'
-import { tryParseJson } from '../lib/unstructured.ts'
-import { createUsageError } from './exit-codes-and-output.ts'
+import { isRecord } from '../lib/unstructured.ts'
+import { createTemplateError, parseExpression, QUOTED, type Selector } from './jsonpath-expression.ts'
 
-/** A node is literal `text`, a `path` whose results are printed, or a range, which has both a `path` and a `body`. */
-type TemplateNode = Readonly<{ text: string } | { path: string; body?: readonly TemplateNode[] }>
+/** A node prints the values that it selects. If it is a range, it renders its `body` for each of them instead. */
+type TemplateNode = Readonly<{ select: Selector; body?: readonly TemplateNode[] }>
 
 /** Matches an action in braces, which may contain quoted braces, or the text between two actions. */
-const TOKEN = /\{((?:"(?:[^"\\]|\\.)*"|[^{}"])*)\}|[^{]+|\{/g
+const TOKEN = new RegExp(`\\{((?:${QUOTED}|[^{}"'])*)\\}|[^{]+|\\{`, 'g')
 
 /**
  * Renders a template for a JSON-compatible value. As in kubectl, several results are separated by spaces and a missing
- * field prints nothing. Throws a usage error for an invalid template.
+ * field prints nothing. Throws a usage error for a template that is invalid, or that does not fit the value.
  */
 export function renderJsonPathTemplate(template: string, root: unknown): string {
-  // `current` is the item of the innermost range, or the root outside of any range.
-  const renderNodes = (nodes: readonly TemplateNode[], current: unknown): string =>
-    nodes.map((node) => renderNode(node, current)).join('')
+  return renderNodes(parseTemplate(template), JSON.parse(JSON.stringify(root, sortKeys)))
+}
 
-  const renderNode = (node: TemplateNode, current: unknown): string => {
-    if ('text' in node) return node.text
-
-    const { path, body: rangeBody } = node
-    const isAbsolute = path.startsWith('$')
-    const results = evaluatePath(path, isAbsolute ? root : current)
-
-    if (rangeBody) return results.map((item) => renderNodes(rangeBody, item)).join('')
-    return results.map(formatResult).join(' ')
-  }
-
-  return renderNodes(parseTemplate(template), root)
+/** `current` is the item of the innermost range, or the root outside of any range. */
+function renderNodes(nodes: readonly TemplateNode[], current: unknown): string {
+  const parts = nodes.map(({ select, body }) => {
+    const results = select([current])
+    return body ? results.map((item) => renderNodes(body, item)).join('') : results.map(formatResult).join(' ')
+  })
+  return parts.join('')
 }
 
 /** Parses a template into a tree. An action is what stands between braces. Throws a usage error. */
@@ -47,18 +39,16 @@ function parseTemplate(template: string): readonly TemplateNode[] {
     const action = rawAction?.trim()
     const isPlainText = action === undefined
     if (isPlainText) {
-      nodes.push({ text: token })
-    } else if (action.startsWith('"')) {
-      nodes.push({ text: parseLiteral(action) })
-    } else if (action.startsWith('range ')) {
+      nodes.push({ select: () => [token] })
+    } else if (/^range\b/.test(action)) {
       const body: TemplateNode[] = []
-      nodes.push({ path: action.slice('range '.length).trim(), body })
+      nodes.push({ select: parseExpression(action.slice('range'.length)), body })
       stack.push(body)
     } else if (action === 'end') {
       if (nodes === root) throw createTemplateError('{end} has no {range}')
       stack.pop()
     } else {
-      nodes.push({ path: action })
+      nodes.push({ select: parseExpression(action) })
     }
   }
 
@@ -66,32 +56,14 @@ function parseTemplate(template: string): readonly TemplateNode[] {
   return root
 }
 
-function parseLiteral(action: string): string {
-  const text = tryParseJson(action)
-  if (typeof text === 'string') return text
-  throw createTemplateError(`${action} is not a quoted string`)
-}
-
-/** Returns the values that a path selects in `json`. As in kubectl, the leading `$` or `@` and the dot are optional. */
-function evaluatePath(path: string, json: unknown): readonly unknown[] {
-  const relative = path.replace(/^[$@]/, '')
-  if (relative === '' || relative === '.') return [json]
-  if (typeof json !== 'object' || json === null) return []
-
-  const separator = /^[.[]/.test(relative) ? '' : '.'
-  // kubectl accepts [-1] for the last item. JSONPath has no negative indexes, but the slice [-1:] means the same.
-  const expression = `$${separator}${relative.replaceAll('[-1]', '[-1:]')}`
-  try {
-    return JSONPath<unknown[]>({ path: expression, json, eval: 'safe' })
-  } catch (error) {
-    throw createTemplateError(`{${path}}: ${getErrorMessage(error)}`)
-  }
+/** kubectl prints the fields of an object in the order of their names. */
+function sortKeys(_key: string, value: unknown): unknown {
+  return isRecord(value) ? Object.fromEntries(Object.entries(value).toSorted(([a], [b]) => (a < b ? -1 : 1))) : value
 }
 
 function formatResult(result: unknown): string {
-  return typeof result === 'string' ? result : (JSON.stringify(result) ?? '')
-}
+  if (typeof result === 'string') return result
 
-function createTemplateError(reason: string): Error {
-  return createUsageError(`invalid JSONPath template: ${reason}`)
+  // Go's JSON encoder escapes the special characters of HTML.
+  return JSON.stringify(result).replaceAll(/[<>&]/g, (character) => `\\u00${character.charCodeAt(0).toString(16)}`)
 }
