@@ -31,7 +31,15 @@ for (const { name, template, expected } of TEMPLATE_CASES) {
   })
 }
 
-for (const template of ['{.items', '{end}', '{range .items[*]}', '{"a" b}', '{.items[?(@.name==)]}', '{.items[2]}', '{.items^}']) {
+for (const template of [
+  '{.items',
+  '{end}',
+  '{range .items[*]}',
+  '{"a" b}',
+  '{.items[?(@.name==)]}',
+  '{.items[2]}',
+  '{.items^}',
+]) {
   test(`-o jsonpath rejects the template ${template}`, async () => {
     await assert.rejects(formatStructuredOutput({ items: ITEMS }, `jsonpath=${template}`), /invalid JSONPath template/)
   })

@@ -31,8 +31,8 @@ export const CLI_EXECUTABLES = ['metallb', 'kubectl-metallb', 'kubectl_complete-
  * would slow down `--help`.
  */
 const CLIENT_LIBRARY_BUNDLES = {
-  '@kubernetes/client-node/dist/config.js': 'kubernetes-client.cjs',
   '@kubernetes/client-node/dist/exec.js': 'kubernetes-exec.cjs',
+  socks: 'socks.cjs',
 }
 const CLI_LAUNCHER = `#!/usr/bin/env node
 if (parseInt(process.versions.node) < ${MIN_NODE_VERSION}) {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Defines the CLI's handle on one cluster. This module does not load the Kubernetes client library. */
+/** Defines the CLI's handle on one cluster. */
 import type { KubeApi } from '../../kube/api.ts'
 
 /** The flags with which kubectl selects a cluster and a user, and the flag that locates the installation. */

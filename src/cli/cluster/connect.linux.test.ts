@@ -8,6 +8,7 @@ import { createServer as createHttpServer, type IncomingMessage, type Server, ty
 import { createServer } from 'node:https'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { buffer } from 'node:stream/consumers'
 import { after, type TestContext, test } from 'node:test'
 import { TLSSocket } from 'node:tls'
 import { promisify } from 'node:util'
@@ -277,7 +278,7 @@ for (const { name, request } of REPEATED_REQUESTS) {
 test('the client repeats a streamed request after status 429, and opens the stream once', async (t) => {
   const { api, requests } = await setUp(t, refuseFirst(1))
   const onOpen = t.mock.fn()
-  await Array.fromAsync(api.stream({ ...GET, query: { watch: '1' }, onOpen }))
+  await buffer(api.stream({ ...GET, query: { watch: '1' }, onOpen }))
   assert.deepEqual([requests.length, onOpen.mock.callCount()], [2, 1])
 })
 

@@ -1,0 +1,71 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Opens connections through an HTTP, HTTPS or SOCKS5 proxy. As with kubectl, the proxy resolves the server's name. */
+import { once } from 'node:events'
+import { request } from 'node:http'
+import { connect, isIP, type Socket } from 'node:net'
+import { type Duplex, duplexPair } from 'node:stream'
+import { type ConnectionOptions, connect as connectTls } from 'node:tls'
+import { urlToHttpOptions } from 'node:url'
+import { getErrorMessage } from '../../lib/errors.ts'
+
+/** The supported schemes of a proxy's URL. */
+export const DEFAULT_PORTS: Readonly<Record<string, number>> = {
+  'http:': 80,
+  'https:': 443,
+  'socks5:': 1080,
+  'socks5h:': 1080,
+}
+
+/**
+ * Returns a stream to `server`, which buffers what is written until the tunnel is open. `proxyTls` applies to an HTTPS
+ * proxy. A failure destroys the stream.
+ *
+ * An agent must get its connection at once, because Node cannot abort a request that has none. It also rejects a real
+ * socket on which the server's TLS greeting is already waiting, which happens on a busy machine.
+ */
+export function openTunnel(proxy: URL, server: URL, proxyTls: ConnectionOptions): Duplex {
+  const address = getAddress(proxy)
+  const servername = isIP(address.host) ? '' : address.host
+  const socket = proxy.protocol === 'https:' ? connectTls({ ...proxyTls, ...address, servername }) : connect(address)
+
+  const [tunnel, proxyEnd] = duplexPair()
+  tunnel.on('close', () => socket.destroy())
+  // An idle tunnel must not keep the process alive. During a request, the timer of its timeout does that.
+  socket.unref().setNoDelay().setKeepAlive(true, 15_000)
+
+  void requestTunnel(socket, proxy, server).then(
+    () => proxyEnd.pipe(socket.on('error', (error) => tunnel.destroy(error))).pipe(proxyEnd),
+    (error: unknown) =>
+      tunnel.destroy(new Error(`the proxy ${proxy.host} opened no tunnel: ${getErrorMessage(error)}`)),
+  )
+
+  // Without TLS, the agent uses this stream as its socket.
+  const ignore = () => tunnel
+  return Object.assign(tunnel, { setKeepAlive: ignore, setTimeout: ignore, ref: ignore, unref: ignore })
+}
+
+/** Asks the proxy at the other end of `socket` to connect it to `server`. */
+async function requestTunnel(socket: Socket, proxy: URL, server: URL): Promise<void> {
+  const destination = getAddress(server)
+  const userId = decodeURIComponent(proxy.username)
+  const password = decodeURIComponent(proxy.password)
+
+  if (proxy.protocol.startsWith('socks')) {
+    const [{ SocksClient }] = await Promise.all([import('socks'), once(socket, 'connect')])
+    const settings = { ...getAddress(proxy), type: 5, userId, password } as const
+    await SocksClient.createConnection({ command: 'connect', proxy: settings, destination, existing_socket: socket })
+    return
+  }
+
+  const path = `${server.hostname}:${destination.port}`
+  const login = Buffer.from(`${userId}:${password}`).toString('base64')
+  const headers = { Host: path, ...(userId && { 'Proxy-Authorization': `Basic ${login}` }) }
+  const sent = request({ method: 'CONNECT', path, headers, createConnection: () => socket }).end()
+
+  const [{ statusCode, statusMessage }] = await once(sent, 'connect')
+  if (statusCode !== 200) throw new Error(`${statusCode} ${statusMessage}`)
+}
+
+function getAddress(url: URL): Readonly<{ host: string; port: number }> {
+  return { host: urlToHttpOptions(url).hostname ?? '', port: Number(url.port || DEFAULT_PORTS[url.protocol]) }
+}
