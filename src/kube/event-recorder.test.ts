@@ -49,14 +49,28 @@ test('EventRecorder creates a core/v1 Event with the fields that kubectl describ
   })
 })
 
-test('EventRecorder refers to a BGPPeer by apiVersion metallb.io/v1beta2', async () => {
-  const { api, recorder } = createFixture()
-  const peer = { kind: 'BGPPeer', namespace: 'metallb-system', name: 'tor' }
-  await recorder.write({ object: peer, type: 'Normal', reason: 'BGPSessionUp', message: 'up' })
-  const [request] = api.requests
-  assert.equal(request?.path, '/api/v1/namespaces/metallb-system/events')
-  assert.deepEqual(getField(request.body, 'involvedObject'), { apiVersion: 'metallb.io/v1beta2', ...peer })
-})
+const REFERENCES = [
+  { kind: 'Service', apiVersion: 'v1' },
+  { kind: 'ConfigMap', apiVersion: 'v1' },
+  { kind: 'DaemonSet', apiVersion: 'apps/v1' },
+  { kind: 'IPAddressPool', apiVersion: 'metallb.io/v1beta1' },
+  { kind: 'BGPPeer', apiVersion: 'metallb.io/v1beta2' },
+  { kind: 'AddressReservation', apiVersion: 'ipam.metallb.io/v1alpha1' },
+  { kind: 'GlobalService', apiVersion: 'fleet.metallb.io/v1alpha1' },
+  { kind: 'KindWithoutDescriptor', apiVersion: '' },
+]
+for (const { kind, apiVersion } of REFERENCES) {
+  test(`EventRecorder refers to the kind ${kind} with the apiVersion '${apiVersion}'`, async () => {
+    const { api, recorder } = createFixture()
+    const involved = { kind, namespace: 'metallb-system', name: 'web' }
+
+    await recorder.write({ object: involved, type: 'Warning', reason: 'staleConfig', message: 'invalid' })
+
+    const [request] = api.requests
+    assert.equal(request?.path, '/api/v1/namespaces/metallb-system/events')
+    assert.deepEqual(getField(request.body, 'involvedObject'), { apiVersion, ...involved })
+  })
+}
 
 test('EventRecorder increments the count of the existing Event for a repeated message', async () => {
   const { api, recorder, sent: getSentMethods } = createFixture()
