@@ -15,6 +15,7 @@ import {
 } from '../diagnostics/access-problems.ts'
 import { hasKubeErrorCode, type KubeApi, KubeError } from '../kube/api.ts'
 import { CONFIGURATION_STATES, EVENTS } from '../kube/api-resources.ts'
+import { getApiVersion } from '../kube/api-versions.ts'
 import { createObject, patchObject } from '../kube/objects.ts'
 import type { Clock } from '../lib/clock.ts'
 import type { Log } from '../lib/log.ts'
@@ -74,10 +75,7 @@ export class AccessEventWriter {
   async #write(problems: readonly AccessProblem[]): Promise<void> {
     const { api, namespace, component, node, podName, clock } = this.#options
     const stateName = node ? `speaker-${node}` : component
-    const involved =
-      podName === ''
-        ? { apiVersion: 'metallb.io/v1beta1', kind: 'ConfigurationState', name: stateName }
-        : { apiVersion: 'v1', kind: 'Pod', name: podName }
+    const involved = podName === '' ? { kind: 'ConfigurationState', name: stateName } : { kind: 'Pod', name: podName }
     const name = `${involved.name}.api-access`
     const messages = buildAccessFindings([{ component, node, problems }]).map(({ message }) => message)
 
@@ -85,7 +83,7 @@ export class AccessEventWriter {
       apiVersion: 'v1',
       kind: 'Event',
       metadata: { name, namespace, annotations: { [ACCESS_EVENT_ANNOTATION]: JSON.stringify(problems) } },
-      involvedObject: { ...involved, namespace },
+      involvedObject: { apiVersion: getApiVersion(involved.kind), ...involved, namespace },
       type: problems.length > 0 ? 'Warning' : 'Normal',
       reason: problems.length > 0 ? ACCESS_EVENT_REASON : ACCESS_RESTORED_REASON,
       message: messages.join('\n').slice(0, MAX_MESSAGE_LENGTH) || 'no CRD, permission or informer problem remains',

@@ -42,6 +42,7 @@ import {
   BGP_PEERS,
   buildResourcePath,
   CONFIGURATION_STATES,
+  formatApiVersion,
   GLOBAL_SERVICES,
   IP_ADDRESS_POOLS,
   SERVICES,
@@ -150,13 +151,12 @@ export class KubeStatusWriter implements StatusAndEventSink {
     const path = buildStatusPath(write)
     if (Object.keys(status).length === 0) return this.#send(kind, { method: 'DELETE', path })
 
-    const { group, version } = ADDRESS_RESERVATIONS
     return this.#send(kind, {
       method: 'PATCH',
       path,
       query: { fieldManager: FIELD_MANAGERS.controller, force: 'true' },
       contentType: APPLY_PATCH_CONTENT_TYPE,
-      body: { apiVersion: `${group}/${version}`, kind, metadata: { name, namespace }, status },
+      body: { apiVersion: formatApiVersion(ADDRESS_RESERVATIONS), kind, metadata: { name, namespace }, status },
     })
   }
 
@@ -218,7 +218,7 @@ export class KubeStatusWriter implements StatusAndEventSink {
       query: { fieldManager: FIELD_MANAGERS[this.#options.component], force: 'true' },
       contentType: APPLY_PATCH_CONTENT_TYPE,
       body: {
-        apiVersion: 'metallb.io/v1beta1',
+        apiVersion: formatApiVersion(CONFIGURATION_STATES),
         kind: 'ConfigurationState',
         metadata: { name, namespace },
         status: write.status,
@@ -245,7 +245,7 @@ export class KubeStatusWriter implements StatusAndEventSink {
     const metadata = { name, namespace, labels, ...(owner ? { ownerReferences: [owner] } : {}) }
 
     const path = buildResourcePath(CONFIGURATION_STATES, { namespace })
-    const body = { apiVersion: 'metallb.io/v1beta1', kind: 'ConfigurationState', metadata }
+    const body = { apiVersion: formatApiVersion(CONFIGURATION_STATES), kind: 'ConfigurationState', metadata }
 
     try {
       await this.#send('ConfigurationState', { method: 'POST', path, body })

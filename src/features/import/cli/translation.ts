@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Collects the objects and notes into which the other load balancers' configuration is translated. */
+import { getApiVersion } from '../../../kube/api-versions.ts'
 import { compareStrings } from '../../../lib/compare.ts'
 import type { KubeObject } from '../../../lib/kube-object.ts'
 import { matchesAnySelector, type Selector } from '../../../model/label-selector.ts'
@@ -83,11 +84,10 @@ export class Translation {
     let name = base
     for (let count = 2; this.#generated.has(`${kind}/${name}`); count++) name = `${base}-${count}`
 
-    const apiVersion = `metallb.io/${kind === 'BGPPeer' ? 'v1beta2' : 'v1beta1'}`
     const metadata = { name, namespace: this.input.namespace }
     // The round trip through JSON removes the undefined fields at every depth.
     const definedFields = JSON.parse(JSON.stringify(spec))
-    const manifest = { apiVersion, kind, metadata, spec: definedFields }
+    const manifest = { apiVersion: getApiVersion(kind), kind, metadata, spec: definedFields }
     this.#generated.set(`${kind}/${name}`, { manifest, source })
 
     const selectsByHostname = JSON.stringify(definedFields.nodeSelectors ?? []).includes(HOSTNAME_LABEL)
