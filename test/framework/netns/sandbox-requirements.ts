@@ -21,6 +21,10 @@ exec setpriv --bounding-set -all,+net_raw --inh-caps -all,+net_raw "$@"`
 const REQUIREMENTS: readonly SandboxRequirement[] = [
   { files: 'integration/contract/accept-rate-limit.test.ts', wrapper: ['sh', '-ec', AS_SPEAKER, 'sh'] },
   {
+    files: 'integration/contract/interrupted-dumps.test.ts',
+    wrapper: ['env', `LD_PRELOAD=${join(ROOT, 'build/test/integration/contract/interrupt-dump.so')}`],
+  },
+  {
     files: 'integration/{apiserver/**,netns/address-in-use.*}',
     prepare: () => build('tools/third-party/build-kubernetes api'),
   },
