@@ -8,10 +8,11 @@ import { OperationalError } from '../lib/errors.ts'
 import type { KernelRoute, Link, LinkMonitor, RouteQuery } from '../net/links.ts'
 import { createSystemError } from './errors.ts'
 import { loadNativeAddon, type NativeHandle } from './native-addon.ts'
-import { decodeLinks } from './netlink.ts'
+import { decodeLinks, dropDumpOfOtherFamily, isDumpInterrupted, LINK_DUMP_REQUESTS } from './netlink.ts'
 import { isVrrpRunning } from './procfs.ts'
 import { addOnLinkPrefixes, dumpDirectRoutes, lookUpRoute } from './routes.ts'
 
+const NETLINK_ROUTE = 0
 /** Minimum interval between two reads of the link list during a burst of changes. */
 const MIN_READ_INTERVAL_MS = 20
 /**
@@ -21,6 +22,8 @@ const MIN_READ_INTERVAL_MS = 20
 const READ_BACKOFF_FACTOR = 3
 /** Retry interval after a failed read. The usual causes, no free descriptor or no kernel memory, are transient. */
 const RETRY_MS = 1000
+/** Maximum number of successive attempts to get a consistent dump while no earlier one is known. */
+const MAX_DUMP_ATTEMPTS = 3
 
 /**
  * Starts monitoring the network interfaces. Throws an OperationalError with code `noAddon`, or `system` if netlink is
@@ -35,6 +38,8 @@ class LinuxLinkMonitor implements LinkMonitor {
   readonly #native = loadNativeAddon()
   readonly #watch: NativeHandle
   readonly #listeners: (() => void)[] = []
+  /** The last dump that was not interrupted, by its request. */
+  readonly #consistentDumps = new Map<Uint8Array, Uint8Array>()
   #links: readonly Link[]
   #closed = false
   readonly #onError: (error: Error) => void
@@ -71,12 +76,33 @@ class LinuxLinkMonitor implements LinkMonitor {
   }
 
   #read(): Link[] {
-    const dump = this.#native.linksDump()
-    if (typeof dump === 'number') throw createSystemError(dump, 'list the network interfaces')
-
+    const dump = Buffer.concat(LINK_DUMP_REQUESTS.map((request) => this.#requestDump(request)))
     const links = decodeLinks(dump, { hasVrrp: isVrrpRunning() })
     const routes = dumpDirectRoutes()
     return routes ? addOnLinkPrefixes(links, routes) : links
+  }
+
+  /**
+   * Dumps the links, or the addresses of one IP family. An interrupted dump may lack an entry that still exists, and
+   * the loss of the uplink or its address would reset the BGP sessions. The last consistent dump therefore replaces it
+   * until the next read. Without such a dump, the last attempt counts, so that a busy node can still start.
+   */
+  #requestDump(request: Uint8Array, attempt = 1): Uint8Array {
+    const reply = this.#native.netlinkRequest(NETLINK_ROUTE, request)
+    if (typeof reply === 'number') throw createSystemError(reply, 'list the network interfaces')
+
+    const dump = dropDumpOfOtherFamily(reply, request)
+    if (!isDumpInterrupted(dump)) {
+      this.#consistentDumps.set(request, dump)
+      return dump
+    }
+
+    const lastConsistent = this.#consistentDumps.get(request)
+    if (!lastConsistent && attempt < MAX_DUMP_ATTEMPTS) return this.#requestDump(request, attempt + 1)
+
+    // The change that interrupted the dump may cause no notification.
+    setImmediate(() => this.#onKernelEvent())
+    return lastConsistent ?? dump
   }
 
   /**

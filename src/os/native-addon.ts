@@ -99,7 +99,6 @@ export type NativeAddon = Readonly<{
   bfdReadSession(fastPath: NativeHandle, session: number, counts: Uint8Array): void
   bfdHeartbeat(fastPath: NativeHandle, withinMs: number): void
   bfdClose(fastPath: NativeHandle): void
-  linksDump(): Uint8Array | number
   /** Sends one netlink request and returns the replies; see `netlink_request` in netlink.h. */
   netlinkRequest(protocol: number, request: Uint8Array): Uint8Array | number
   linksWatch(listener: () => void): NativeHandle | number

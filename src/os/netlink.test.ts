@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { buildLink } from '../../test/framework/fake/link-builder.ts'
 import type { Link } from '../net/links.ts'
 import { decodeHex, encodeHex } from '../net/mac-and-hex.ts'
-import { decodeLinks } from './netlink.ts'
+import { decodeLinks, dropDumpOfOtherFamily, LINK_DUMP_REQUESTS } from './netlink.ts'
 
 const header = (length: string, type: string) => `${length} ${type} 0200 01000000 00000000`
 const info = (hardware: string, index: string, flags: string) => `00 00 ${hardware} ${index} ${flags} 00000000`
@@ -440,3 +440,11 @@ for (const { title, ports, carrier, isHostOnly } of BRIDGE_CASES) {
     assert.equal(links[0]?.isHostOnly, isHostOnly)
   })
 }
+
+test('dropDumpOfOtherFamily drops the IPv4 addresses with which a kernel without IPv6 answers the request for IPv6', () => {
+  const dump = decodeHex(`${header('20000000', '1400')} 02 18 80 00 02000000 ${attribute(2, 'c0000201')}`)
+
+  const lengths = LINK_DUMP_REQUESTS.map((request) => dropDumpOfOtherFamily(dump, request).length)
+
+  assert.deepEqual(lengths, [0, dump.length, 0])
+})

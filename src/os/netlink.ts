@@ -17,7 +17,9 @@ import { isLinkLocal, maskIp } from '../net/prefix.ts'
 
 const LITTLE_ENDIAN = true
 const NEWLINK = 16
+const GETLINK = 18
 const NEWADDR = 20
+const GETADDR = 22
 const HEADER_BYTES = 16
 const ATTRIBUTE_HEADER_BYTES = 4
 const INFO_BYTES = 16
@@ -34,6 +36,9 @@ const ATTRIBUTE_MTU = 4
 const ATTRIBUTE_PARENT = 5
 const ATTRIBUTE_MASTER = 10
 const ATTRIBUTE_LINK_INFO = 18
+/** IFLA_EXT_MASK, and its value RTEXT_FILTER_SKIP_STATS. */
+const ATTRIBUTE_FILTER = 29
+const FILTER_SKIP_STATISTICS = 1 << 3
 /** IFLA_LINK_NETNSID, which is present if the parent is in another network namespace. */
 const ATTRIBUTE_PARENT_NAMESPACE = 37
 /** The two upper bits of an attribute's type are flags. */
@@ -45,6 +50,7 @@ const BOND_MODE = 1
 const BOND_ACTIVE_SLAVE = 2
 const BOND_MODE_ALB = 6
 const FLAG_REQUEST = 0x001
+const FLAG_DUMP_INTERRUPTED = 0x010
 const FLAG_DUMP = 0x300
 const FLAG_UP = 1 << 0
 const FLAG_BROADCAST = 1 << 1
@@ -72,6 +78,34 @@ const DEPRECATED = 0x20
 const NO_LIFETIME = 0x80
 /** IFA_F_DADFAILED and IFA_F_TENTATIVE: another host has the address, or may have it. */
 const NOT_USABLE = 0x08 | 0x40
+
+/**
+ * The requests whose joined replies `decodeLinks` takes. Each IP family has its own request, because a dump of all
+ * families forgets an interruption when it proceeds to the next family.
+ */
+export const LINK_DUMP_REQUESTS: readonly Uint8Array[] = [
+  encodeNetlinkRequest(
+    { type: GETLINK, isDump: true },
+    new Uint8Array(INFO_BYTES),
+    new Map([[ATTRIBUTE_FILTER, encodeUint32(FILTER_SKIP_STATISTICS)]]),
+  ),
+  ...Object.values(ADDRESS_FAMILY_NUMBERS).map((family) =>
+    encodeNetlinkRequest({ type: GETADDR, isDump: true }, new Uint8Array(ADDR_BYTES).with(0, family)),
+  ),
+]
+
+/**
+ * Returns a dump, or no bytes if it begins with another address family than the request names. A kernel without IPv6
+ * responds to a request for that family with the addresses of all families.
+ */
+export function dropDumpOfOtherFamily(dump: Uint8Array, request: Uint8Array): Uint8Array {
+  return dump[HEADER_BYTES] === request[HEADER_BYTES] ? dump : new Uint8Array()
+}
+
+/** Returns whether the kernel's table changed during a dump, which may then lack or repeat entries (NLM_F_DUMP_INTR). */
+export function isDumpInterrupted(dump: Uint8Array): boolean {
+  return ((dump[NLMSGHDR.flagsAt] ?? 0) & FLAG_DUMP_INTERRUPTED) !== 0
+}
 
 /**
  * Decodes the links in a netlink dump, each with its usable addresses: one link-local address, and the others in kernel

@@ -31,6 +31,7 @@ static uint8_t in[32 * 1024];
 static int netfilter_socket = -1;
 static int route_socket = -1;
 static uint32_t own_commits;
+static bool was_interrupted;
 
 static void append(const void *bytes, size_t length) {
   size_t padded = NLA_ALIGN(length);
@@ -209,6 +210,7 @@ static int receive(int netlink, void (*on_reply)(struct span, void *), void *con
     for (size_t at = 0; at + HEAD_BYTES <= (size_t)length; at += NLMSG_ALIGN(head.nlmsg_len)) {
       memcpy(&head, in + at, sizeof head);
       if (head.nlmsg_len < HEAD_BYTES || head.nlmsg_len > (size_t)length - at) return EBADMSG;
+      if (head.nlmsg_flags & NLM_F_DUMP_INTR) was_interrupted = true;
 
       /* Both of these messages start with a negative errno, or with 0 for success. */
       if (head.nlmsg_type == NLMSG_ERROR || head.nlmsg_type == NLMSG_DONE) {
@@ -235,6 +237,7 @@ static int get_socket(void) {
 }
 
 int nft_request(void (*on_reply)(struct span, void *), void *context) {
+  was_interrupted = false;
   end_message();
   int netlink = get_socket();
   if (netlink < 0) return errno;
@@ -245,6 +248,10 @@ int nft_request(void (*on_reply)(struct span, void *), void *context) {
   /* Drain the remaining replies, so that they are not attributed to the next request. */
   while (recv(netlink, in, sizeof in, MSG_DONTWAIT) > 0 || errno == ENOBUFS) errno = 0;
   return error;
+}
+
+bool nft_was_interrupted(void) {
+  return was_interrupted;
 }
 
 int nft_commit(void) {

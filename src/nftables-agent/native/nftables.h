@@ -55,6 +55,11 @@ struct span {
 
 /* Sends the pending request and calls `on_reply` with the attributes of each reply. */
 int nft_request(void (*on_reply)(struct span attributes, void *context), void *context);
+/*
+ * Returns whether the kernel marked the last dump with NLM_F_DUMP_INTR, so that it may lack or repeat entries. The mark
+ * is no error. Any nftables transaction causes it, although the rules and sets of other tables do not shift ours.
+ */
+bool nft_was_interrupted(void);
 
 /* Consumes the first attribute of `attributes`. Returns its type, or -1 at the end. */
 int nft_next(struct span *attributes, struct span *value);

@@ -17,20 +17,6 @@ struct watch {
   napi_async_cleanup_hook_handle cleanup;
 };
 
-/* linksDump(): Buffer | -errno */
-static napi_value links_dump(napi_env env, napi_callback_info info) {
-  (void)info;
-  uint8_t *bytes = NULL;
-  size_t len = 0;
-  napi_value result = NULL;
-  int error = netlink_dump_links(&bytes, &len);
-  if (error != 0) return addon_number(env, error);
-
-  napi_create_buffer_copy(env, len, bytes, NULL, &result);
-  free(bytes);
-  return result;
-}
-
 /* netlinkRequest(protocol, request): Buffer | -errno */
 static napi_value request(napi_env env, napi_callback_info info) {
   napi_value arguments[2];
@@ -140,7 +126,6 @@ static napi_value links_unwatch(napi_env env, napi_callback_info info) {
 }
 
 void addon_init_links(napi_env env, napi_value exports) {
-  addon_export(env, exports, "linksDump", links_dump);
   addon_export(env, exports, "netlinkRequest", request);
   addon_export(env, exports, "linksWatch", links_watch);
   addon_export(env, exports, "linksUnwatch", links_unwatch);

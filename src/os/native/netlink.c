@@ -27,36 +27,10 @@ static int netlink_open(int protocol, int flags, uint32_t groups) {
   return error;
 }
 
-static int request_links(int fd) {
-  struct {
-    struct nlmsghdr header;
-    struct ifinfomsg body;
-    struct rtattr mask;
-    uint32_t skip;
-  } request = {
-      .header = {.nlmsg_len = sizeof request, .nlmsg_type = RTM_GETLINK, .nlmsg_flags = NLM_F_REQUEST | NLM_F_DUMP},
-      .mask = {.rta_len = RTA_LENGTH(sizeof(uint32_t)), .rta_type = IFLA_EXT_MASK},
-      .skip = RTEXT_FILTER_SKIP_STATS,
-  };
-
-  return send(fd, &request, sizeof request, 0) == (ssize_t)sizeof request ? 0 : -errno;
-}
-
-static int request_addresses(int fd) {
-  struct {
-    struct nlmsghdr header;
-    struct ifaddrmsg body;
-  } request = {
-      .header = {.nlmsg_len = sizeof request, .nlmsg_type = RTM_GETADDR, .nlmsg_flags = NLM_F_REQUEST | NLM_F_DUMP},
-      .body = {.ifa_family = AF_UNSPEC},
-  };
-
-  return send(fd, &request, sizeof request, 0) == (ssize_t)sizeof request ? 0 : -errno;
-}
-
 /* Counts consecutive addresses of the same link and family, and all routes or rules of a dump. */
 struct run {
   int protocol;
+  int is_interrupted;
   int routes;
   uint32_t index;
   uint8_t family;
@@ -103,7 +77,9 @@ static int admit_address(const struct nlmsghdr *message, struct run *run) {
 
   /* The kernel dumps the addresses of one link and family consecutively, so the count restarts when either changes. */
   if (address->ifa_index != run->index || address->ifa_family != run->family) {
-    *run = (struct run){.protocol = run->protocol, .index = address->ifa_index, .family = address->ifa_family};
+    run->index = address->ifa_index;
+    run->family = address->ifa_family;
+    run->count = 0;
   }
   if (run->count >= ADDRESS_LIMIT) return 0;
   run->count++;
@@ -125,7 +101,7 @@ static int admit_message(const struct nlmsghdr *message, struct run *run) {
   }
 }
 
-/* Returns 1 if a dump completed, or the -errno that interrupted it. */
+/* Returns 1 if a dump completed, or the -errno that ended it. */
 static int dump_result(const struct nlmsghdr *done) {
   int result = 0;
   if (done->nlmsg_len >= NLMSG_LENGTH(sizeof result)) memcpy(&result, NLMSG_DATA(done), sizeof result);
@@ -139,6 +115,7 @@ static int copy_messages(const uint8_t *datagram, int left, struct run *run, uin
   *out = grown;
 
   for (const struct nlmsghdr *at = (const void *)datagram; NLMSG_OK(at, left); at = NLMSG_NEXT(at, left)) {
+    if (at->nlmsg_flags & NLM_F_DUMP_INTR) run->is_interrupted = 1;
     if (at->nlmsg_type == NLMSG_DONE) return dump_result(at);
     if (at->nlmsg_type == NLMSG_ERROR) return ((const struct nlmsgerr *)NLMSG_DATA(at))->error;
     if (at->nlmsg_type == RTM_NEWROUTE || at->nlmsg_type == RTM_NEWRULE) {
@@ -167,27 +144,11 @@ static int read_replies(int fd, int protocol, uint8_t **out, size_t *len) {
     state = got < 0 ? -errno : copy_messages(datagram, (int)got, &run, out, len);
   }
 
+  /* The kernel may set this flag on any message, even on NLMSG_DONE or on another one that is not returned. */
+  if (run.is_interrupted && *len > 0) ((struct nlmsghdr *)*out)->nlmsg_flags |= NLM_F_DUMP_INTR;
+
   free(datagram);
   return state < 0 ? state : 0;
-}
-
-int netlink_dump_links(uint8_t **out, size_t *len) {
-  *out = NULL;
-  *len = 0;
-
-  int fd = netlink_open(NETLINK_ROUTE, /* flags */ 0, /* groups */ 0);
-  if (fd < 0) return fd;
-
-  int error = request_links(fd);
-  if (error == 0) error = read_replies(fd, NETLINK_ROUTE, out, len);
-  if (error == 0) error = request_addresses(fd);
-  if (error == 0) error = read_replies(fd, NETLINK_ROUTE, out, len);
-  close(fd);
-
-  if (error == 0) return 0;
-  free(*out);
-  *out = NULL;
-  return error;
 }
 
 int netlink_request(int protocol, const uint8_t *request, size_t request_len, uint8_t **out, size_t *len) {

@@ -7,15 +7,11 @@
 #include <stdint.h>
 
 /*
- * Dumps all links and their addresses. On links other than lo, only the first 64 host addresses (/32, /128) of each
- * family are included. `out` receives the RTM_NEWLINK messages followed by the RTM_NEWADDR messages, and the caller
- * must free it. Returns 0 or -errno.
- */
-int netlink_dump_links(uint8_t **out, size_t *len);
-
-/*
- * Sends one NETLINK_ROUTE or NETLINK_SOCK_DIAG request and returns the replies like `netlink_dump_links`. A route dump
- * yields only default routes and unicast routes without a gateway. A dump fails with -E2BIG above 20,000 routes or
+ * Sends one NETLINK_ROUTE or NETLINK_SOCK_DIAG request. `out` receives the replies, and the caller must free it. The
+ * first reply has the flag NLM_F_DUMP_INTR if the kernel has set it anywhere in the dump. Returns 0 or -errno.
+ *
+ * On links other than lo, an address dump yields only the first 64 host addresses (/32, /128) of each family. A route
+ * dump yields only default routes and unicast routes without a gateway. A dump fails with -E2BIG above 20,000 routes or
  * rules.
  */
 int netlink_request(int protocol, const uint8_t *request, size_t request_len, uint8_t **out, size_t *len);
