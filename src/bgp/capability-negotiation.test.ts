@@ -96,7 +96,18 @@ const OPEN_CASES: Readonly<{
     openFields: { asn: 23_456 },
     expected: 'ok',
   },
-  { name: 'contradicting 2-octet and 4-octet AS numbers', overrides: {}, openFields: { asn: 64_502 }, expected: 2 },
+  {
+    name: 'the expected AS number only in the 4-octet capability (RFC 6793 §4.1)',
+    overrides: {},
+    openFields: { asn: 64_502 },
+    expected: 'ok',
+  },
+  {
+    name: 'the expected AS number only in the 2-octet field, and another in the 4-octet capability',
+    overrides: {},
+    openFields: { capabilities: [ipv4, as4(64_502)] },
+    expected: 2,
+  },
   {
     name: 'AS_TRANS and no 4-octet capability',
     overrides: { remoteAs: 'external' },
@@ -240,11 +251,7 @@ for (const { name, overrides, capabilities, withoutCapabilities, expected } of F
 }
 
 test('negotiateOpen enables only the capabilities that both sides advertise', () => {
-  const extended: BgpCapability[] = [
-    { type: 'extendedMessage' },
-    { type: 'routeRefresh' },
-    { type: 'extendedNextHop', family: 'ipv4' },
-  ]
+  const extended: BgpCapability[] = [{ type: 'extendedMessage' }, { type: 'extendedNextHop', family: 'ipv4' }]
 
   const all = mustNegotiate({ extendedNextHop: true }, { capabilities: [ipv4, as4(64_501), ...extended] })
   assert.deepEqual(all.codecOptions, {
@@ -254,7 +261,6 @@ test('negotiateOpen enables only the capabilities that both sides advertise', ()
     maxBytes: 65_535,
     internal: false,
   })
-  assert.equal(all.routeRefresh, true)
 
   const unwanted = mustNegotiate({}, { capabilities: [ipv4, as4(64_501), ...extended] })
   assert.equal(unwanted.codecOptions.extendedNextHop.size, 0)
@@ -267,7 +273,7 @@ test('negotiateOpen enables only the capabilities that both sides advertise', ()
     maxBytes: 4096,
     internal: false,
   })
-  assert.deepEqual([none.routeRefresh, none.peerRestart, none.notificationRestart], [false, null, false])
+  assert.deepEqual([none.peerRestart, none.notificationRestart], [null, false])
 })
 
 test('negotiateOpen selects the shorter hold time and a third of it as the keepalive interval', () => {

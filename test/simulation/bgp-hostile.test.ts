@@ -5,6 +5,7 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import type { BgpSessionConfig } from '../../src/bgp/capability-negotiation.ts'
 import { encodeBgpMessage } from '../../src/bgp/codec/codec.ts'
 import type { BgpMessage, UpdateMessage } from '../../src/bgp/codec/message-types.ts'
 import type { BgpStream } from '../../src/net/bgp-sockets.ts'
@@ -29,6 +30,12 @@ const buildRawMessage = (body: string): Uint8Array => fromHex(MARKER + body)
 
 /** An UPDATE whose attribute length exceeds the message length. RFC 7606 error handling cannot recover from it. */
 const BROKEN_UPDATE = buildRawMessage('0017 02 0000 ffff')
+/** An UPDATE of 4,097 bytes that withdraws the default route many times. */
+const EXTENDED_UPDATE = buildRawMessage(`1001 02 0fea ${'00'.repeat(0x0fea)} 0000`)
+/** An UPDATE that announces 192.0.2.0/24 with the next hop 2001:db8::2. */
+const IPV6_NEXT_HOP_UPDATE = buildRawMessage(
+  '0040 02 0000 0029 800e19 0001 01 10 20010db8000000000000000000000002 00 18c00002 40010100 400206 0201 0000fbf5',
+)
 const endOfRib: UpdateMessage = {
   type: 'update',
   reach: [],
@@ -49,6 +56,7 @@ const afterEstablished = (after: (peer: ScriptedBgpPeer) => void) => (peer: Scri
 const PROTOCOL_ERROR_CASES: Readonly<{
   name: string
   behave: (peer: ScriptedBgpPeer) => void
+  config?: BgpSessionConfig
   expected: string | null
 }>[] = [
   {
@@ -116,6 +124,22 @@ const PROTOCOL_ERROR_CASES: Readonly<{
     behave: afterEstablished((peer) => peer.sendRaw(buildRawMessage('0017 05 4004 00 47'))),
     expected: null,
   },
+  {
+    name: 'an extended message from a peer that does not accept any itself (RFC 8654 §4)',
+    behave: afterEstablished((peer) => peer.sendRaw(EXTENDED_UPDATE)),
+    expected: null,
+  },
+  {
+    name: 'an IPv6 next hop for IPv4 from a peer that does not accept any itself (RFC 8950 §4)',
+    behave: afterEstablished((peer) => peer.sendRaw(IPV6_NEXT_HOP_UPDATE)),
+    config: { ...LOCAL_SESSION_CONFIG, extendedNextHop: true },
+    expected: null,
+  },
+  {
+    name: 'an IPv6 next hop for IPv4 without having offered the capability',
+    behave: afterEstablished((peer) => peer.sendRaw(IPV6_NEXT_HOP_UPDATE)),
+    expected: '3/9',
+  },
   { name: 'an empty UPDATE', behave: afterEstablished((peer) => peer.sendMessages(endOfRib)), expected: null },
   {
     name: 'a thousand KEEPALIVEs at once',
@@ -129,13 +153,12 @@ const PROTOCOL_ERROR_CASES: Readonly<{
     expected: null,
   },
 ]
-for (const { name, behave, expected } of PROTOCOL_ERROR_CASES) {
+for (const { name, behave, config = LOCAL_SESSION_CONFIG, expected } of PROTOCOL_ERROR_CASES) {
+  const script = (peer: ScriptedBgpPeer, nth: number) => (nth === 1 ? behave(peer) : peer.sendHandshake())
+
   test(`a BGP session that receives ${name} ${expected === null ? 'stays up' : `sends NOTIFICATION ${expected} and reconnects`}`, async () => {
     const sim = new BgpSessionSimulation()
-    const { near, peers } = await startWithScriptedPeer(sim, (peer, nth) => {
-      if (nth === 1) behave(peer)
-      else peer.sendHandshake()
-    })
+    const { near, peers } = await startWithScriptedPeer(sim, script, { config })
     await sim.clock.advance(3000)
     assert.equal(peers[0]?.notification, expected ?? undefined, peers[0]?.messageNames.join())
     assert.equal(peers.length, expected === null ? 1 : 2)

@@ -132,6 +132,18 @@ runUpdateCases([
     overrides: { nlri: '' },
   },
   {
+    name: 'MP_REACH_NLRI and an unused NEXT_HOP of 0.0.0.0 (RFC 4760 §3)',
+    attributes: `${MP_REACH} ${BASE6} 40 03 04 00000000`,
+    outcome: 'fine +2001:db8:c::/48',
+    overrides: { nlri: '' },
+  },
+  {
+    name: 'MP_UNREACH_NLRI and an unused NEXT_HOP of 0.0.0.0',
+    attributes: `${MP_UNREACH} ${BASE6} 40 03 04 00000000`,
+    outcome: 'fine -2001:db8:d::/48',
+    overrides: { nlri: '' },
+  },
+  {
     name: 'MP_REACH_NLRI without AS_PATH',
     attributes: `${MP_REACH} ${ORIGIN}`,
     outcome: 'withdraw -2001:db8:c::/48',
