@@ -121,7 +121,7 @@ function validatePacket(packet: BfdControlPacket, view: DataView): MalformedPack
   // A peer in state Init or Up has received a packet from us, so it must know our discriminator.
   if (packet.yourId === 0 && (packet.state === 'Init' || packet.state === 'Up')) return 'yourDiscriminator'
   if ((flags & AUTHENTICATED) !== 0) return 'authentication'
-  return packet.poll && packet.final ? 'pollAndFinal' : null // RFC 5880 §4.1: F MUST NOT be set together with P.
+  return packet.poll && packet.final ? 'pollAndFinal' : null // RFC 5880 §6.5: F MUST NOT be set together with P.
 }
 
 /** Encodes a BFD control packet into its 24-byte wire format. */

@@ -64,6 +64,7 @@ export type LocalOpenState = Readonly<{
 
 /** Parameters of a BGP session, as negotiated from both OPEN messages. */
 export type NegotiatedSession = Readonly<{
+  /** The options for sent messages. `getReceiveOptions` returns those for received ones. */
   codecOptions: CodecOptions
   peerAsn: number
   peerRouterId: number
@@ -72,8 +73,6 @@ export type NegotiatedSession = Readonly<{
   holdMs: number
   /** Interval between KEEPALIVEs in milliseconds, or 0 if none are sent. */
   keepaliveMs: number
-  /** True if both sides support ROUTE-REFRESH. */
-  routeRefresh: boolean
   /**
    * The peer's graceful restart capability, or null if it was not negotiated, in which case the peer does not support
    * End-of-RIB (RFC 4724 §2).
@@ -233,7 +232,6 @@ function buildNegotiatedSession(
     internal,
     holdMs,
     keepaliveMs: computeKeepaliveMs(holdMs, config.keepaliveMs),
-    routeRefresh: bothSupport('routeRefresh'),
     peerRestart: bothSupport('gracefulRestart') ? findRestartCapability(received) : null,
     notificationRestart:
       findRestartCapability(sent)?.notification === true && findRestartCapability(received)?.notification === true,
@@ -243,13 +241,21 @@ function buildNegotiatedSession(
 }
 
 /**
- * Returns the peer's AS number from its OPEN. Returns null if the number is invalid, or if the 2-octet field
- * contradicts the 4-octet capability (RFC 6793 §4.1, RFC 7607).
+ * Returns the codec options for the messages that the peer sends. It may use extended messages (RFC 8654 §4) and
+ * extended next hops (RFC 8950 §4) if our OPEN offers them, even if its own OPEN does not.
+ */
+export function getReceiveOptions({ codecOptions, sent }: NegotiatedSession): CodecOptions {
+  const maxBytes = hasCapability(sent, 'extendedMessage') ? MAX_EXTENDED_MESSAGE_BYTES : MAX_STANDARD_MESSAGE_BYTES
+  return { ...codecOptions, maxBytes, extendedNextHop: getExtendedNextHopFamilies(sent) }
+}
+
+/**
+ * Returns the peer's AS number from its OPEN, or null if it is reserved (RFC 7607). The 4-octet capability takes
+ * precedence over the 2-octet field (RFC 6793 §4.1).
  */
 function getPeerAsn({ asn, capabilities }: OpenMessage): number | null {
   const realAsn = capabilities.find((capability) => capability.type === 'fourOctetAs')?.asn ?? asn
-  if (realAsn === 0 || realAsn === AS_TRANS) return null
-  return asn === realAsn || asn === AS_TRANS ? realAsn : null
+  return realAsn === 0 || realAsn === AS_TRANS ? null : realAsn
 }
 
 function isExpectedAsn({ remoteAs, localAsn }: BgpSessionConfig, peerAsn: number): boolean {

@@ -6,7 +6,7 @@
 import type { Clock } from '../lib/clock.ts'
 import type { BgpStream } from '../net/bgp-sockets.ts'
 import type { SocketAddress } from '../net/socket-interfaces.ts'
-import type { NegotiatedSession } from './capability-negotiation.ts'
+import { getReceiveOptions, type NegotiatedSession } from './capability-negotiation.ts'
 import { decodeBgpMessage, encodeBgpMessage } from './codec/codec.ts'
 import { BgpMessageFramer } from './codec/framer.ts'
 import { type BgpMessage, type CodecOptions, INITIAL_CODEC_OPTIONS } from './codec/message-types.ts'
@@ -32,8 +32,9 @@ class BgpConnection {
   readonly id: number
   readonly local: SocketAddress | null
   readonly remote: SocketAddress
-  /** Negotiated codec options, which apply to all subsequent messages. */
-  codecOptions: CodecOptions = INITIAL_CODEC_OPTIONS
+  /** Negotiated codec options, which apply to all subsequent messages in each direction. */
+  sendOptions: CodecOptions = INITIAL_CODEC_OPTIONS
+  receiveOptions: CodecOptions = INITIAL_CODEC_OPTIONS
   readonly #stream: BgpStream
   readonly #deps: ConnectionDeps
   readonly #framer = new BgpMessageFramer()
@@ -74,7 +75,7 @@ class BgpConnection {
   }
 
   send(message: BgpMessage): void {
-    this.sendBytes(encodeBgpMessage(message, this.codecOptions))
+    this.sendBytes(encodeBgpMessage(message, this.sendOptions))
   }
 
   /** Sends one complete encoded message. Returns false if the send buffer is full or the connection is closed. */
@@ -134,12 +135,12 @@ class BgpConnection {
 
     // Decode one message at a time, because each may change how the next is decoded or close the connection.
     while (!this.#isClosed) {
-      const frame = this.#framer.next(this.codecOptions.maxBytes)
+      const frame = this.#framer.next(this.receiveOptions.maxBytes)
       const needsMoreBytes = frame === null
       if (needsMoreBytes) return
 
       // The framer returns the bytes of one message, or the error if the message's header is malformed.
-      const decoded = frame instanceof Uint8Array ? decodeBgpMessage(frame, this.codecOptions) : frame
+      const decoded = frame instanceof Uint8Array ? decodeBgpMessage(frame, this.receiveOptions) : frame
       counters.received(decoded)
 
       // Stop here, because message boundaries are lost after a malformed message.
@@ -197,7 +198,10 @@ export class BgpConnectionSet {
   /** Applies the negotiated codec options to a connection. */
   applyCodecOptions(ref: BgpConnectionRef | null, negotiated: NegotiatedSession | null): void {
     const connection = this.get(ref)
-    if (connection !== undefined && negotiated !== null) connection.codecOptions = negotiated.codecOptions
+    if (connection === undefined || negotiated === null || connection.sendOptions === negotiated.codecOptions) return
+
+    connection.sendOptions = negotiated.codecOptions
+    connection.receiveOptions = getReceiveOptions(negotiated)
   }
 
   get(ref: BgpConnectionRef | null): BgpConnection | undefined {

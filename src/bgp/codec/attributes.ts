@@ -7,6 +7,7 @@
  *
  * Decoding takes linear time for any input.
  */
+import type { Cidr } from '../../net/prefix.ts'
 import { AS_TRANS, mergeAs4Path, removeConfederationSegments } from './as-path.ts'
 import {
   ATTRIBUTE_CATEGORY_MASK,
@@ -34,9 +35,10 @@ export type DecodedAttributes = Readonly<{ draft: PartialAttributes; present: Re
 
 /**
  * Decodes the path attributes field of an UPDATE. Adds attribute errors to `errors` and continues decoding after them.
+ * NEXT_HOP is ignored unless `announced`, the IPv4 NLRI field, has a prefix (RFC 4760 §3).
  */
 export function decodePathAttributes(
-  bytes: Uint8Array,
+  { attributes, announced }: Readonly<{ attributes: Uint8Array; announced: readonly Cidr[] }>,
   codecOptions: CodecOptions,
   errors: UpdateErrorCollector,
 ): DecodedAttributes {
@@ -44,12 +46,13 @@ export function decodePathAttributes(
   const unknown: Unknown[] = []
   const present = new Set<number>()
 
-  for (const raw of splitAttributes(bytes, errors)) {
+  for (const raw of splitAttributes(attributes, errors)) {
     if (present.has(raw.code)) {
       errors.add(buildDuplicateError(raw))
       continue
     }
     present.add(raw.code)
+    if (raw.code === ATTRIBUTE_TYPE_CODES.nextHop && announced.length === 0) continue
 
     const rule = findAttributeRule(raw.code)
     if (rule === undefined) handleUnknownAttribute(raw, unknown, errors)
@@ -147,7 +150,7 @@ function handleKnownAttribute(raw: RawAttribute, rule: PathAttributeRule, contex
   const reportError = (subcode: number, reason: string, treatment: UpdateErrorTreatment = rule.treatment): void =>
     errors.add({ treatment, subcode, data: raw.whole, reason: `${name}: ${reason}` })
 
-  // RFC 7606 §3 c: wrong flags always cause treat-as-withdraw. The prefixes are still decoded so that they can be
+  // RFC 7606 §3 c: wrong flags cause treat-as-withdraw. The prefixes are still decoded so that they can be
   // withdrawn.
   const flagsWrong = (raw.flags & ATTRIBUTE_CATEGORY_MASK) !== rule.flags
   if (flagsWrong) reportError(UPDATE_ERROR_SUBCODES.flags, `flags ${raw.flags.toString(16)}`, 'treatAsWithdraw')

@@ -19,7 +19,7 @@ const CAPABILITY_CODES = {
   hostname: 73,
   softwareVersion: 75,
 } as const
-/** Size of one extended next hop entry: AFI, SAFI and next hop AFI, two bytes each (RFC 8950 §3). */
+/** Size of one extended next hop entry: AFI, SAFI and next hop AFI, two bytes each (RFC 8950 §4). */
 const EXTENDED_NEXT_HOP_BYTES = 6
 /**
  * Maximum length in bytes of a hostname, domain or software version (draft-walton-bgp-hostname-capability,

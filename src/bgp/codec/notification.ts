@@ -49,7 +49,7 @@ function decodeShutdownCommunication(code: number, subcode: number, data: Uint8A
   if (!SUBCODES_WITH_COMMUNICATION.has(subcode)) return ''
 
   const length = data[0] ?? 0
-  // RFC 9003 §4: a shutdown communication with an invalid length is ignored.
+  // A shutdown communication with an invalid length is ignored.
   if (length >= data.length) return ''
   return decodeSanitizedText(data.subarray(1, 1 + length))
 }

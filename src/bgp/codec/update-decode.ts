@@ -54,7 +54,7 @@ export function decodeUpdate(bytes: Uint8Array, codecOptions: CodecOptions): Upd
   }
 
   const errors = new UpdateErrorCollector()
-  const decoded = decodePathAttributes(fields.attributes, codecOptions, errors)
+  const decoded = decodePathAttributes(fields, codecOptions, errors)
   const missing = findMissingAttribute(fields, decoded)
   if (missing !== null) errors.add(missing)
   if (!codecOptions.families.has('ipv4') && fields.withdrawn.length + fields.announced.length > 0) {
