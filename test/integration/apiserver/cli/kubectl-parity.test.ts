@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Gives the real kubectl and the CLI the same files. The CLI must read them as kubectl does, or name the cause. */
+/** Gives the real kubectl and the CLI the same inputs. The CLI must read them as kubectl does, or name the cause. */
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
@@ -14,6 +14,8 @@ import { type ApiServer, startApiServer } from '../../../framework/apiserver/api
 import { applyCrds } from '../../../framework/apiserver/apply-manifests.ts'
 import { buildNamespace } from '../../../framework/apiserver/object-builders.ts'
 import { FILE_CASES, WRITTEN_ANNOTATIONS, WRITTEN_POOL } from './kubectl-parity-files.ts'
+import { testJsonPathParity } from './kubectl-parity-jsonpath.ts'
+import { testKubeconfigParity } from './kubectl-parity-kubeconfig.ts'
 
 const CHECK_OPTIONS = { strict: false, lbClass: [], podNetwork: [], serviceNetwork: [], output: 'json' } as const
 let server: ApiServer
@@ -85,3 +87,6 @@ test('kubectl reads each string of the YAML that the CLI writes as the same stri
   const read = objects?.map(selectWrittenFields).map(({ name, annotations }) => ({ name, annotations }))
   assert.deepEqual(read, [{ name: '0o17', annotations: WRITTEN_ANNOTATIONS }], stderr)
 })
+
+testKubeconfigParity(() => server.kubectl)
+testJsonPathParity(() => server.kubectl)
