@@ -31,7 +31,7 @@ export async function createDaemonKubeClient(
 
 /** Reads a kubeconfig file. The parser is imported on demand, because a daemon in a Pod does not need it. */
 async function loadKubeconfig(path: string) {
-  const { readKubeconfig } = await import('../kube/kubeconfig.ts')
+  const { readKubeconfig } = await import('./kubeconfig.ts')
   return await readKubeconfig(path)
 }
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Client configuration: the API server's address and the credentials, from the in-cluster environment or a kubeconfig
- * (see kubeconfig.ts).
+ * (see daemon/kubeconfig.ts).
  */
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'

@@ -37,7 +37,12 @@ const ERRORS = [
   { name: 'no current context', options: {}, files: ['empty'], expected: /has no current context/ },
   { name: 'an unknown context', options: { context: 'prd' }, files: ['first'], expected: /"prd"; did you mean prod/ },
   { name: 'an unknown cluster', options: {}, files: ['second'], expected: /refers to cluster "gone"/ },
-  { name: 'invalid YAML, without quoting it', options: {}, files: ['invalid'], expected: /: invalid YAML in line 1$/ },
+  {
+    name: 'invalid YAML, without quoting it',
+    options: {},
+    files: ['invalid'],
+    expected: /: line 1: This is not valid YAML(?!.*hunter2)/,
+  },
   {
     name: 'a missing --kubeconfig, although KUBECONFIG is usable',
     options: { kubeconfig: join(directory, 'missing') },

@@ -61,7 +61,11 @@ const CASES: readonly KubeconfigCase[] = [
     save: (yaml) => yaml.replaceAll('my-context', 'no'),
     message: /current-context must be a string/,
   },
-  { name: 'a number as the token', user: { token: 123456 }, message: /: token must be a string; put it in quotes$/ },
+  {
+    name: 'a number as the token',
+    user: { token: 123456 },
+    message: /field token must be a string; put it in quotes$/,
+  },
   { name: 'a token file and a token', user: { tokenFile: 'token', token: 'secret' } },
   { name: 'a missing token file and a token', user: { tokenFile: 'missing', token: 'secret' } },
   { name: 'a password', user: { username: 'me', password: 'pä:ss' } },

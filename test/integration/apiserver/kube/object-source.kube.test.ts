@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
 import { buildConfigurationStateStatus } from '../../../../src/daemon/configuration-state-status.ts'
+import { readKubeconfig } from '../../../../src/daemon/kubeconfig.ts'
 import type { KubeApi } from '../../../../src/kube/api.ts'
 import {
   buildResourcePath,
@@ -12,7 +13,6 @@ import {
 } from '../../../../src/kube/api-resources.ts'
 import { createKubeClient } from '../../../../src/kube/client.ts'
 import { createInformerSet } from '../../../../src/kube/informer-set.ts'
-import { readKubeconfig } from '../../../../src/kube/kubeconfig.ts'
 import { ResourceVersionTracker } from '../../../../src/kube/resource-versions.ts'
 import { createStatusWriter } from '../../../../src/kube/status-writer.ts'
 import { systemClock } from '../../../../src/lib/clock.ts'

@@ -6,7 +6,7 @@
  */
 
 import { isDeepStrictEqual } from 'node:util'
-import { parseKubeconfig } from '../../../../kube/kubeconfig.ts'
+import { parseKubeconfig } from '../../../../daemon/kubeconfig.ts'
 import { runInBackground } from '../../../../lib/background-task.ts'
 import { OperationalError } from '../../../../lib/errors.ts'
 import type { KubeObject, ObjectWatchEvent } from '../../../../lib/kube-object.ts'
@@ -173,7 +173,7 @@ export class RemoteClusterManager {
    */
   async #connect(cluster: string, connection: ClusterConnection): Promise<void> {
     const { credentials } = connection
-    const kubeconfig = Buffer.from(credentials.encodedKubeconfig, 'base64').toString()
+    const kubeconfig = Buffer.from(credentials.encodedKubeconfig, 'base64')
     // The Secret may be changed or deleted while its kubeconfig is being parsed.
     const isSuperseded = () =>
       this.#connections.get(cluster) !== connection || !isDeepStrictEqual(connection.credentials, credentials)

@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
+/** Loads the kubeconfig of a daemon, which may contain only static credentials. */
 
-import { existsSync } from 'node:fs'
+import { existsSync, readFileSync } from 'node:fs'
 import { delimiter, dirname, resolve } from 'node:path'
-import { isRecord, type UnstructuredObject } from '../lib/unstructured.ts'
-import { createKubeConfigError, type DataOrFile, type KubeConfig, parseServerUrl, readDataOrFile } from './config.ts'
+import { createKubeConfigError, type DataOrFile, type KubeConfig, parseServerUrl } from '../kube/config.ts'
+import { getErrorMessage } from '../lib/errors.ts'
+import { isRecord, tryParseJson, type UnstructuredObject } from '../lib/unstructured.ts'
 
 /** Maximum size of a kubeconfig file. */
 const MAX_FILE_BYTES = 2 ** 20
@@ -40,10 +42,10 @@ export async function readKubeconfig(path: string): Promise<KubeConfig> {
 /**
  * Parses a kubeconfig stored in a cluster object; `name` identifies that object in error messages. File references are
  * rejected, because they would send local secrets to whichever server the kubeconfig names. Throws an OperationalError
- * that never quotes the text.
+ * that never quotes the content.
  */
-export async function parseKubeconfig(text: string, name: string): Promise<KubeConfig> {
-  const root = await parse(text).catch(() => undefined)
+export async function parseKubeconfig(bytes: Buffer, name: string): Promise<KubeConfig> {
+  const root = await parse(bytes).catch(() => undefined)
   if (!isRecord(root)) {
     throw createKubeConfigError(`${name}: invalid kubeconfig; expected a map with contexts, clusters and users`)
   }
@@ -71,25 +73,24 @@ async function readFile(path: string): Promise<KubeconfigFile> {
 }
 
 async function parseFile(path: string): Promise<unknown> {
-  const text = readDataOrFile({ file: path }, 'a kubeconfig')
-  if (text.length > MAX_FILE_BYTES) {
-    throw createKubeConfigError(`${path}: it is larger than 1 MiB; expected a kubeconfig`)
-  }
-
   try {
-    return await parse(text)
+    return await parse(readFileSync(path))
   } catch (thrown) {
-    const reason = thrown instanceof Error ? thrown.message.split('\n')[0] : ''
-    throw createKubeConfigError(`${path}: ${reason}; expected a kubeconfig in YAML or JSON`, thrown)
+    throw createKubeConfigError(`${path}: ${getErrorMessage(thrown)}; expected a kubeconfig in YAML or JSON`, thrown)
   }
 }
 
-async function parse(text: string): Promise<unknown> {
-  if (/^\s*\{/.test(text)) return JSON.parse(text)
+async function parse(bytes: Buffer): Promise<unknown> {
+  if (bytes.length > MAX_FILE_BYTES) throw new Error('it is larger than 1 MiB')
 
-  // The YAML parser is loaded lazily, because most daemons need it only when started outside a cluster.
-  const { parse: parseYaml } = await import('yaml')
-  return parseYaml(text)
+  // The YAML parser would stay in the daemon's memory, so it is not loaded for JSON.
+  const json = tryParseJson(bytes.toString())
+  if (json !== undefined) return json
+
+  const { parseFirstDocument } = await import('../manifests/parse-documents.ts')
+  const document = parseFirstDocument(bytes)
+  if (!document.ok) throw new Error(document.message.replace(/\.$/, ''))
+  return document.value
 }
 
 class KubeconfigResolver {
