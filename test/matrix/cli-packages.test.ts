@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Installs and runs the packages that `make cli` has built. CI also runs this file on macOS and Windows, so it uses
- * nothing of the test framework, and a stand-in for the API server. release.test.ts uses the CLI with a real cluster.
+ * Installs and runs the packages that `make cli` has built, and on Linux the CLI from a Git URL. CI also runs this file
+ * on macOS and Windows, so it uses nothing of the test framework, and a stand-in for the API server. release.test.ts
+ * uses the CLI with a real cluster.
  */
 import assert from 'node:assert/strict'
 import { exec, execFileSync, execSync } from 'node:child_process'
@@ -11,6 +12,8 @@ import { createServer } from 'node:http'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
+import { pathToFileURL } from 'node:url'
+import { VERSION } from '../../src/lib/version.ts'
 import { CLI_OUTPUT_DIRECTORY, NPM_TARBALL } from '../../tools/build/package-cli.ts'
 import { formatArchiveName, formatExecutableName, getHostPlatform } from '../../tools/release/krew-manifest.ts'
 import { CURRENT_BUILD } from '../framework/current-build.ts'
@@ -18,24 +21,30 @@ import { mention } from '../framework/mention.ts'
 
 type Result = Readonly<{ status: number | null; stdout: string; stderr: string }>
 
+const ROOT = join(import.meta.dirname, '../..')
 const PLATFORM = getHostPlatform()
+const IS_LINUX = PLATFORM.os === 'linux'
 const IS_WINDOWS = PLATFORM.os === 'windows'
 /** The space tests that no path is split. */
 const home = mkdtempSync(join(tmpdir(), 'metallb cli-'))
 const unpacked = join(home, 'executable')
-const PACKAGES = [
+const PACKAGES: readonly Readonly<{ kind: string; directory: string; extension?: string; build?: string }>[] = [
   { kind: 'npm package', directory: join(home, IS_WINDOWS ? 'npm' : 'npm/bin'), extension: IS_WINDOWS ? '.cmd' : '' },
   { kind: 'executable', directory: unpacked, extension: IS_WINDOWS ? '.exe' : '' },
+  // npm leaves out the history, so this installation does not know its commit.
+  ...(IS_LINUX ? [{ kind: 'installation from Git', directory: join(home, 'git/bin'), build: VERSION }] : []),
 ]
 const server = createServer(({ url = '' }, response) => {
-  response.end(JSON.stringify({ items: url.startsWith('/api/v1/nodes') ? [{ metadata: { name: 'node-1' } }] : [] }))
+  const items = url.startsWith('/api/v1/nodes') ? [{ metadata: { name: 'node-1' } }] : []
+  response.end(JSON.stringify({ metadata: { resourceVersion: '1' }, items }))
 })
 
 before(async () => {
-  cpSync(join(import.meta.dirname, '../../examples/basics'), join(home, 'basics'), { recursive: true })
+  cpSync(join(ROOT, 'examples/basics'), join(home, 'basics'), { recursive: true })
   const tarball = join(CLI_OUTPUT_DIRECTORY, NPM_TARBALL)
-  const npm = PLATFORM.os === 'linux' ? `"${join(import.meta.dirname, '../../tools/third-party/npm')}"` : 'npm'
+  const npm = IS_LINUX ? `"${join(ROOT, 'tools/third-party/npm')}"` : 'npm'
   execSync(`${npm} install --global --offline --prefix "${join(home, 'npm')}" "${tarball}"`, { stdio: 'pipe' })
+  if (IS_LINUX) installFromGit(npm)
 
   mkdirSync(unpacked)
   // GNU tar would take the drive letter of a Windows path for the name of a host.
@@ -57,6 +66,26 @@ after(() => {
   rmSync(home, { recursive: true, maxRetries: 5 })
 })
 
+/** Installs the working tree through a repository of its own, which is then deleted. npm fetches the libraries. */
+function installFromGit(npm: string): void {
+  const repository = mkdtempSync(join(tmpdir(), 'metallb-git-'))
+  const env = { ...process.env, GIT_DIR: join(repository, '.git'), GIT_WORK_TREE: ROOT }
+  const commit = 'git -c user.name=test -c user.email=test@example.org commit --quiet --no-gpg-sign --message=test'
+
+  try {
+    execFileSync('git', ['init', '--quiet', repository])
+    execSync(`git add --all && ${commit}`, { cwd: ROOT, env })
+
+    const url = `git+${pathToFileURL(repository).href}`
+    execSync(`${npm} install --global --prefer-offline --prefix "${join(home, 'git')}" "${url}"`, {
+      cwd: home,
+      stdio: 'pipe',
+    })
+  } finally {
+    rmSync(repository, { recursive: true })
+  }
+}
+
 function writeKubeconfig(name: string, url: string): void {
   const kubeconfig = {
     'current-context': 'lab',
@@ -77,7 +106,6 @@ function run(line: string): Promise<Result> {
 }
 
 const CASES = [
-  { name: 'metallb', args: '--version', expected: new RegExp(`^${RegExp.escape(CURRENT_BUILD)}\n$`) },
   { name: 'metallb', args: '--help', expected: mention('usage metallb <command>') },
   { name: 'kubectl-metallb', args: 'drain --help', expected: mention('usage', 'kubectl metallb drain') },
   { name: 'metallb', args: 'check basics', expected: mention('no problems') },
@@ -85,7 +113,7 @@ const CASES = [
   { name: 'kubectl-metallb', args: 'explain code poolOverlap', expected: mention('poolOverlap', 'two pools') },
   { name: 'kubectl_complete-metallb', args: '--kubeconfig kubeconfig drain no', expected: /^node-1\n:4\n$/ },
 ]
-for (const { kind, directory, extension } of PACKAGES) {
+for (const { kind, directory, extension = '', build = CURRENT_BUILD } of PACKAGES) {
   const runInstalled = (name: string, args: string) => run(`"${join(directory, name + extension)}" ${args}`)
 
   for (const { name, args, expected } of CASES) {
@@ -95,6 +123,18 @@ for (const { kind, directory, extension } of PACKAGES) {
       assert.match(stdout, expected)
     })
   }
+
+  test(`the ${kind} prints its version`, async () => {
+    assert.deepEqual(await runInstalled('metallb', '--version'), { status: 0, stdout: `${build}\n`, stderr: '' })
+  })
+
+  test(`the ${kind} runs "metallb status" and finds that the cluster has no controller`, async () => {
+    const flags = '--kubeconfig kubeconfig --metallb-namespace metallb-system -o json'
+    const { status, stdout, stderr } = await runInstalled('metallb', `status ${flags}`)
+
+    assert.deepEqual({ status, stderr }, { status: 1, stderr: '' })
+    assert.match(stdout, /"code": "noController"/)
+  })
 
   test(`the ${kind} reports an unreachable API server with exit status 2`, async () => {
     const { status, stderr } = await runInstalled('kubectl-metallb', 'status --kubeconfig unreachable')
