@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-import { removeCgroups } from '../../test/framework/cluster/host-isolation.ts'
+import { removeCgroups, removeCgroupsAfterExit } from '../../test/framework/cluster/host-isolation.ts'
 import { getRunId } from '../../test/framework/netns/run-directory.ts'
 
 /**
@@ -12,5 +12,6 @@ export function prepareHost(): string | undefined {
 
   removeCgroups()
   process.on('exit', () => removeCgroups(getRunId()))
+  removeCgroupsAfterExit(getRunId()) // SIGKILL skips the handler above.
   return undefined
 }

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Applies Pod-like CPU and memory limits to a process with cgroup v1 or v2, as a kubelet would. */
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { readFileSync, writeFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
+import { createCgroup, hasCgroupV2, removeCgroupsAfterExit } from '../cluster/host-isolation.ts'
 import { readFileIfExists } from '../netns/read-file-if-exists.ts'
 import { getRunId } from '../netns/run-directory.ts'
 import { getSandboxDirectory } from '../netns/sandbox.ts'
-import { runAfterExit } from './cleanup-after-exit.ts'
 
 const ROOT = '/sys/fs/cgroup'
 const PERIOD_US = 100_000
@@ -23,22 +23,24 @@ export class ResourceCgroup {
   readonly #memory: string
 
   /**
-   * Creates the cgroups, which are removed after this process exits. Requires root; errors from the kernel are thrown.
+   * Creates the cgroups, which are removed after the sandbox ends, or without one after this process exits. Requires
+   * root; errors from the kernel are thrown.
    */
   constructor({ cores, memoryBytes }: ResourceLimits) {
     // PIDs are not unique across sandboxes, so a sandbox's cgroups are named after its directory. The sandbox's
     // launcher removes the cgroups by that name.
-    const runId = basename(getSandboxDirectory() ?? getRunId())
+    const sandbox = getSandboxDirectory()
+    const runId = basename(sandbox ?? getRunId())
+    if (sandbox === undefined && cgroupCount === 0) removeCgroupsAfterExit(runId)
+
     cgroupCount++
-    const name = `${runId}-${cgroupCount}`
+    const path = createCgroup(runId, `limits-${cgroupCount}`)
 
     // cgroup v2 has one hierarchy for all controllers, and v1 has one for each controller.
-    const unified = existsSync(join(ROOT, 'cgroup.controllers'))
-    const cpu = unified ? join(ROOT, name) : join(ROOT, 'cpu', name)
-    const memory = unified ? join(ROOT, name) : join(ROOT, 'memory', name)
+    const unified = hasCgroupV2()
+    const cpu = unified ? join(ROOT, path) : join(ROOT, 'cpu', path)
+    const memory = unified ? join(ROOT, path) : join(ROOT, 'memory', path)
     const groups = [...new Set([cpu, memory])]
-    for (const group of groups) mkdirSync(group)
-    runAfterExit('rmdir "$@"', ...groups)
 
     const quotaUs = Math.round(cores * PERIOD_US)
     if (unified) {
