@@ -25,6 +25,11 @@ const DIRECTORY_ENV = 'METALLB_LAB_DIRECTORY'
  * no test may depend on when the machine booted.
  */
 const LONG_UPTIME_FLAGS = ['--time', '--boottime=86400']
+/**
+ * A command prefix with which root cannot create namespaces, except in a user namespace. That matches an ordinary user,
+ * but can still read the checkout.
+ */
+export const DROP_CAPABILITIES = ['setpriv', '--bounding-set', '-all,+setfcap', '--inh-caps', '-all']
 const STOP_SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const
 /**
  * PID 1 of the sandbox. `ip netns` stores namespace names in /run. The shell does not `exec` the script, because PID 1

@@ -7,22 +7,20 @@ import assert from 'node:assert/strict'
 import { existsSync } from 'node:fs'
 import { test } from 'node:test'
 import { ROOTLESS_DEMO_STEPS } from '../../../demo/scenario.ts'
+import { DROP_CAPABILITIES } from '../../framework/netns/sandbox.ts'
 import { type DemoLaunchOptions, DemoProcess, parseStepResults, waitForCondition } from './demo-process.ts'
 
 /**
- * Runs as root without the capability to create namespaces. That matches an ordinary user but can still read the
- * checkout.
+ * Returns a command prefix that stands in for a machine without unprivileged user namespaces. Its AppArmor sysctl has
+ * the given value, which is 1 on Ubuntu 24.04. As there, `unshare --user --map-root-user` fails.
  */
-const DROP_CAPABILITIES = ['setpriv', '--bounding-set', '-all,+setfcap', '--inh-caps', '-all']
-const DISABLE_USER_NAMESPACES = [
-  'unshare',
-  '--user',
-  '--map-root-user',
-  'sh',
-  '-c',
-  'echo 0 >/proc/sys/user/max_user_namespaces; exec "$@"',
-  'sh',
-]
+function forbidUserNamespaces(appArmorSysctl: 0 | 1): string[] {
+  const script = `echo 0 >/proc/sys/user/max_user_namespaces
+    mount -t tmpfs lab /proc/sys/kernel
+    echo ${appArmorSysctl} >/proc/sys/kernel/apparmor_restrict_unprivileged_userns
+    exec "$@"`
+  return ['unshare', '--user', '--map-root-user', '--mount', 'sh', '-ec', script, 'sh']
+}
 
 type Launch = [args: readonly string[], options?: DemoLaunchOptions]
 const startDemo = (...launch: Launch) => new DemoProcess('demo/demo.ts', ...launch)
@@ -65,9 +63,15 @@ test('SIGKILL of the demo also kills its processes, and the next run removes its
 const STARTUP_ERRORS: Readonly<{ name: string; launch: Launch; code: number; message: RegExp }>[] = [
   {
     name: 'the demo explains what to do if it cannot create namespaces',
-    launch: [[], { wrapper: [...DISABLE_USER_NAMESPACES, ...DROP_CAPABILITIES] }],
+    launch: [[], { wrapper: [...forbidUserNamespaces(0), ...DROP_CAPABILITIES] }],
     code: 1,
-    message: /Cannot create namespaces on this machine\. Run as root/,
+    message: /Cannot create namespaces on this machine\. Run as root, .*\n.* user\.max_user_namespaces /,
+  },
+  {
+    name: "the demo prints the command that lifts Ubuntu's restriction of user namespaces",
+    launch: [[], { wrapper: [...forbidUserNamespaces(1), ...DROP_CAPABILITIES] }],
+    code: 1,
+    message: /Run as root, .*\nAppArmor .*\n {2}sudo sysctl -w kernel\.apparmor_restrict_unprivileged_userns=0\n/,
   },
   {
     name: 'the demo names the packages of missing tools',
@@ -97,3 +101,11 @@ for (const { name, launch, code, message } of STARTUP_ERRORS) {
     demo.assertCleanedUp()
   })
 }
+
+test("make test stops before its first test, even as root, and prints the command that lifts Ubuntu's restriction", async () => {
+  const runner = new DemoProcess('tools/test/run-tests.ts', ['smoke'], { wrapper: forbidUserNamespaces(1) })
+
+  assert.equal(await runner.waitForExit(), 1, runner.output)
+  assert.match(runner.output, /\n {2}sudo sysctl -w kernel\.apparmor_restrict_unprivileged_userns=0\n/)
+  assert.match(runner.output, /no test has run/)
+})
