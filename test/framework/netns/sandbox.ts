@@ -12,6 +12,7 @@ import { existsSync } from 'node:fs'
 import { constants } from 'node:os'
 import { join } from 'node:path'
 import { OperationalError } from '../../../src/lib/errors.ts'
+import { readFileIfExists } from './read-file-if-exists.ts'
 import { run, SEARCH_PATH } from './run-command.ts'
 import { createRunDirectory, removeRunDirectory } from './run-directory.ts'
 
@@ -25,6 +26,8 @@ const DIRECTORY_ENV = 'METALLB_LAB_DIRECTORY'
  * no test may depend on when the machine booted.
  */
 const LONG_UPTIME_FLAGS = ['--time', '--boottime=86400']
+const NAMESPACE_FLAGS = ['--mount', '--net', '--pid', ...LONG_UPTIME_FLAGS, '--fork', '--kill-child', '--mount-proc']
+const USER_NAMESPACE_FLAGS = ['--user', '--map-root-user', ...NAMESPACE_FLAGS]
 /**
  * A command prefix with which root cannot create namespaces, except in a user namespace. That matches an ordinary user,
  * but can still read the checkout.
@@ -125,28 +128,39 @@ function isInstalled(tool: string): boolean {
  * one.
  */
 async function detectUnshareFlags(): Promise<readonly string[]> {
-  for (const users of [[], ['--user', '--map-root-user']]) {
-    const flags = [
-      ...users,
-      '--mount',
-      '--net',
-      '--pid',
-      ...LONG_UPTIME_FLAGS,
-      '--fork',
-      '--kill-child',
-      '--mount-proc',
-    ]
-    const works = await run(['unshare', ...flags, 'true']).then(
-      () => true,
-      () => false,
-    )
-    if (works) return flags
+  for (const flags of [NAMESPACE_FLAGS, USER_NAMESPACE_FLAGS]) {
+    if (await succeeds(['unshare', ...flags, 'true'])) return flags
   }
-  throw new OperationalError({ code: 'noNamespaces' }, NO_NAMESPACES)
+
+  const message = 'Cannot create namespaces on this machine. Run as root, or allow unprivileged user namespaces.'
+  throw new OperationalError({ code: 'noNamespaces' }, `${message}\n${explainUserNamespaces()}`)
 }
 
-const NO_NAMESPACES =
-  'Cannot create namespaces on this machine. Run as root (in a container, with ' +
-  'CAP_SYS_ADMIN: docker run --privileged), or allow unprivileged user namespaces: sysctl -w kernel.unprivileged_userns_clone=1 ' +
-  '(Debian) or sysctl -w kernel.apparmor_restrict_unprivileged_userns=0 (Ubuntu). ' +
-  'The time namespace also needs a kernel with CONFIG_TIME_NS, and util-linux 2.36 or newer.'
+/** Returns whether a process without privileges can create a sandbox. Root drops its capabilities to find out. */
+export async function canCreateUnprivilegedSandbox(): Promise<boolean> {
+  const wrapper = process.getuid?.() === 0 ? DROP_CAPABILITIES : []
+  return await succeeds([...wrapper, 'unshare', ...USER_NAMESPACE_FLAGS, 'true'])
+}
+
+/** Returns the lines that say how to allow unprivileged user namespaces on this machine. */
+export function explainUserNamespaces(): string {
+  const isRestrictedByAppArmor = readFileIfExists('/proc/sys/kernel/apparmor_restrict_unprivileged_userns') === '1\n'
+  const advice = isRestrictedByAppArmor
+    ? [
+        'AppArmor restricts them, which is the default of Ubuntu 24.04. To allow them for all users until the next boot, run:',
+        '  sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0',
+      ]
+    : [
+        'The sysctls user.max_user_namespaces and, on Debian, kernel.unprivileged_userns_clone must not be 0.',
+        'The time namespace also needs a kernel with CONFIG_TIME_NS, and util-linux 2.36 or newer.',
+      ]
+
+  return [...advice, 'A container must also be privileged: docker run --privileged'].join('\n')
+}
+
+async function succeeds(command: readonly string[]): Promise<boolean> {
+  return await run(command).then(
+    () => true,
+    () => false,
+  )
+}
