@@ -51,12 +51,13 @@ export const OFFLINE_ROWS: readonly Row[] = [
   defineRow('check', getInput('singleAddresses')),
   defineRow('check', getInput('sharedAddress')),
   defineRow('check', getInput('missingPools'), PROBLEMS),
+  defineRow('check', getInput('misspeltAdvertisements')),
   defineRow('check', getInput('oneAddress'), PROBLEMS),
 
   defineRow('simulate -o json', getInput('usual')),
   defineRow('simulate -o json', getInput('nodePeers')),
   defineRow('simulate -o table', getInput('usual')),
-  defineRow('simulate -o table', getInput('nodePeers')),
+  defineRow('simulate -o table', getInput('controlPlanePeers')),
   defineRow('simulate -o table', getInput('unadvertised')),
   defineRow('simulate -o table', getInput('noEndpoints')),
   defineRow('simulate -o table', getInput('tenants')),
@@ -69,6 +70,7 @@ export const OFFLINE_ROWS: readonly Row[] = [
   defineRow('simulate -o table', getInput('bigSlices')),
 
   defineRow('import', getInput('cilium')),
+  defineRow('import', getInput('ciliumTenants')),
   defineRow('prefix-list', getInput('bgpTenants')),
 ]
 

@@ -59,6 +59,16 @@ export const SHAPES = {
   },
   singleAddresses: { description: 'one pool of single addresses', largeSize: 500, build: buildSingleAddresses },
   nodePeers: { description: 'two peers for each node', largeSize: 50, build: buildNodePeers },
+  controlPlanePeers: {
+    description: 'peers for each node, and a control plane',
+    largeSize: 50,
+    build: buildControlPlanePeers,
+  },
+  misspeltAdvertisements: {
+    description: 'misspelt advertisements',
+    largeSize: 200,
+    build: buildMisspeltAdvertisements,
+  },
   sharedAddress: { description: 'all Services share one address', largeSize: 200, build: buildSharedAddress },
   exhaustedPool: {
     description: 'exhausted pool',
@@ -71,6 +81,7 @@ export const SHAPES = {
   bigSlices: { description: 'EndpointSlices of 1,000 endpoints', largeSize: 5, build: buildBigSlices },
   exported: { description: "kubectl's export", largeSize: 500, build: buildExport },
   cilium: { description: 'usual cluster with Cilium', largeSize: 500, build: buildCilium },
+  ciliumTenants: { description: 'tenants with Cilium', largeSize: 200, build: buildCiliumTenants },
 } satisfies Record<string, Shape>
 
 /** Builds a Service and its EndpointSlice. */
@@ -119,16 +130,6 @@ function buildSingleAddresses(size: number): ShapeObject[] {
 
 /** Builds `size` nodes and as many Services. Each node has two peers of its own, and each rack an advertisement. */
 function buildNodePeers(size: number): ShapeObject[] {
-  const buildOwnPeer = (index: number) => {
-    const matchLabels = { 'kubernetes.io/hostname': `node-${Math.floor(index / 2)}` }
-    return buildPeer(index, { nodeSelectors: [{ matchLabels }] })
-  }
-  const buildRackAdvertisement = (index: number) => {
-    const rack = `rack-${index}`
-    const spec = { nodeSelectors: [{ matchLabels: { rack } }], communities: [`64512:${index}`] }
-    return buildMetallbObject('BGPAdvertisement', rack, spec)
-  }
-
   return [
     ...repeat(size, buildNode),
     buildPool(0, 16),
@@ -136,6 +137,42 @@ function buildNodePeers(size: number): ShapeObject[] {
     ...repeat(Math.ceil(size / NODES_PER_RACK), buildRackAdvertisement),
     ...repeat(size, (index) => buildServed(index, { nodes: size })),
   ]
+}
+
+function buildOwnPeer(index: number): ShapeObject {
+  const matchLabels = { 'kubernetes.io/hostname': `node-${Math.floor(index / 2)}` }
+  return buildPeer(index, { nodeSelectors: [{ matchLabels }] })
+}
+
+function buildRackAdvertisement(index: number): ShapeObject {
+  const rack = `rack-${index}`
+  const spec = { nodeSelectors: [{ matchLabels: { rack } }], communities: [`64512:${index}`] }
+  return buildMetallbObject('BGPAdvertisement', rack, spec)
+}
+
+/** Builds the shape `nodePeers`, in which three nodes have kubeadm's labels and so leave their routes to others. */
+function buildControlPlanePeers(size: number): ShapeObject[] {
+  const controlPlane = repeat(3, (index) => buildNode(index).metadata.name)
+  return buildNodePeers(size).map((object) => {
+    if (!controlPlane.includes(object.metadata.name)) return object
+
+    const labels = {
+      ...object.metadata.labels,
+      'node-role.kubernetes.io/control-plane': '',
+      'node.kubernetes.io/exclude-from-external-load-balancers': '',
+    }
+    return { ...object, metadata: { ...object.metadata, labels } }
+  })
+}
+
+/** Builds the shape `tenants`, in which each advertisement names its pool with one letter missing. */
+function buildMisspeltAdvertisements(size: number): ShapeObject[] {
+  const others = buildTenants(size, 'L2Advertisement').filter(({ kind }) => kind !== 'L2Advertisement')
+  const advertisements = repeat(size, (index) =>
+    buildMetallbObject('L2Advertisement', `tenant-${index}`, { ipAddressPools: [`pol-${index}`] }),
+  )
+
+  return [...others, ...advertisements]
 }
 
 /** Builds `size` Services that share 10.0.0.7, each with a port of its own. */
@@ -149,11 +186,12 @@ function buildSharedAddress(size: number): ShapeObject[] {
 
 /** Builds `size` Services and a pool for each five of them. Each Service asks for its pool with one letter too many. */
 function buildMissingPools(size: number): ShapeObject[] {
-  const buildRequester = (index: number) =>
-    buildServed(index, { annotations: { 'metallb.io/address-pool': `pools-${Math.floor(index / 5)}` } })
+  const services = repeat(size, (index) =>
+    buildServed(index, { annotations: { 'metallb.io/address-pool': `pools-${Math.floor(index / 5)}` } }),
+  )
 
   const pools = repeat(Math.ceil(size / 5), (index) => buildPool(index))
-  return [...SMALL_CLUSTER, ...pools, ...repeat(size, buildRequester)]
+  return [...SMALL_CLUSTER, ...pools, ...services]
 }
 
 /** Builds `size` Services that ask for 10.0.0.7 and do not share it. */
@@ -165,8 +203,9 @@ function buildOneAddress(size: number): ShapeObject[] {
 /** Builds `size` ClusterIP Services with their EndpointSlices, beside five LoadBalancers. */
 function buildClusterIps(size: number): ShapeObject[] {
   const loadBalancers = 5
-  const buildPair = (index: number) => [buildClusterIpService(index), buildEndpointSlice(index)]
-  return [...buildUsual(loadBalancers), ...repeat(size, (index) => buildPair(loadBalancers + index))]
+  const indexes = repeat(size, (index) => loadBalancers + index)
+  const others = indexes.flatMap((index) => [buildClusterIpService(index), buildEndpointSlice(index)])
+  return [...buildUsual(loadBalancers), ...others]
 }
 
 /** Builds `size` Services with the traffic policy Local and 1,000 endpoints each, on 50 nodes. */
@@ -188,14 +227,6 @@ function buildExport(size: number): ShapeObject[] {
   const nodes = countNodes(size)
   const uid = '00000000-0000-4000-8000-000000000000'
 
-  const buildNodeWithImages = (index: number): ShapeObject => {
-    const node = buildNode(index)
-    const images = repeat(30, (image) => ({
-      names: [`example.org/app-${image}@sha256:${'a'.repeat(64)}`, `example.org/app-${image}:1.0`],
-      sizeBytes: 100_000_000,
-    }))
-    return { ...node, status: { ...node.status, images } }
-  }
   const buildApplication = (index: number): ShapeObject[] => {
     const service = index % 50 === 0 ? buildService(index) : buildClusterIpService(index)
     const clusterIP = formatAddress('10.96.0.1', index)
@@ -216,28 +247,58 @@ function buildExport(size: number): ShapeObject[] {
   return [...objects, ADVERTISE_ALL_POOLS, buildPool(0)].map(addStoredFields)
 }
 
+function buildNodeWithImages(index: number): ShapeObject {
+  const node = buildNode(index)
+  const images = repeat(30, (image) => ({
+    names: [`example.org/app-${image}@sha256:${'a'.repeat(64)}`, `example.org/app-${image}:1.0`],
+    sizeBytes: 100_000_000,
+  }))
+  return { ...node, status: { ...node.status, images } }
+}
+
 /** Builds the usual cluster with Cilium's pools and policy, and with the addresses that Cilium has assigned. */
 function buildCilium(size: number): ShapeObject[] {
   const nodes = countNodes(size)
-  const policy = {
-    apiVersion: 'cilium.io/v2alpha1',
-    kind: 'CiliumL2AnnouncementPolicy',
-    metadata: { name: 'all' },
-    spec: { loadBalancerIPs: true },
+  const buildAssigned = (index: number) => {
+    const offset = 256 * Math.floor(index / SERVICES_PER_POOL) + (index % SERVICES_PER_POOL)
+    return [assignAddress(buildService(index), offset), buildEndpointSlice(index, { nodes })]
   }
 
-  const buildCiliumPool = (index: number): ShapeObject => ({
-    apiVersion: 'cilium.io/v2',
-    kind: 'CiliumLoadBalancerIPPool',
-    metadata: { name: `pool-${index}` },
-    spec: { blocks: [{ cidr: formatPoolCidr(index, 24) }] },
-  })
-  const buildAssigned = (index: number): ShapeObject[] => {
-    const ip = formatAddress('10.0.0.1', 256 * Math.floor(index / SERVICES_PER_POOL) + (index % SERVICES_PER_POOL))
-    const status = { loadBalancer: { ingress: [{ ip }] } }
-    return [{ ...buildService(index), status }, buildEndpointSlice(index, { nodes })]
+  return [
+    ...repeat(nodes, buildNode),
+    buildCiliumPolicy('all'),
+    ...repeat(Math.ceil(size / SERVICES_PER_POOL), (index) => buildCiliumPool(index, 24)),
+    ...repeat(size, buildAssigned),
+  ]
+}
+
+/** Builds `size` namespaces on 50 nodes. Each has a Service, and a pool and a policy of Cilium that select it. */
+function buildCiliumTenants(size: number): ShapeObject[] {
+  const buildTenant = (index: number) => {
+    const namespace = `tenant-${index}`
+    const serviceSelector = { matchLabels: { 'io.kubernetes.service.namespace': namespace } }
+    return [
+      buildCiliumPool(index, 28, { serviceSelector }),
+      buildCiliumPolicy(namespace, { serviceSelector }),
+      assignAddress(buildService(index, { namespace }), 16 * index),
+      buildEndpointSlice(index, { namespace, nodes: TENANT_NODES }),
+    ]
   }
 
-  const pools = repeat(Math.ceil(size / SERVICES_PER_POOL), buildCiliumPool)
-  return [...repeat(nodes, buildNode), policy, ...pools, ...repeat(size, buildAssigned)]
+  return [...repeat(TENANT_NODES, buildNode), ...repeat(size, buildTenant)]
+}
+
+function buildCiliumPool(index: number, prefixBits: number, fields: object = {}): ShapeObject {
+  const spec = { blocks: [{ cidr: formatPoolCidr(index, prefixBits) }], ...fields }
+  return { apiVersion: 'cilium.io/v2', kind: 'CiliumLoadBalancerIPPool', metadata: { name: `pool-${index}` }, spec }
+}
+
+function buildCiliumPolicy(name: string, fields: object = {}): ShapeObject {
+  const spec = { loadBalancerIPs: true, ...fields }
+  return { apiVersion: 'cilium.io/v2alpha1', kind: 'CiliumL2AnnouncementPolicy', metadata: { name }, spec }
+}
+
+/** Returns the Service with the address that lies `offset` addresses after 10.0.0.1. */
+function assignAddress(service: ShapeObject, offset: number): ShapeObject {
+  return { ...service, status: { loadBalancer: { ingress: [{ ip: formatAddress('10.0.0.1', offset) }] } } }
 }
