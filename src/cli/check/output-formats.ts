@@ -31,28 +31,35 @@ const EXCERPT_LEADING_COLUMNS = 40
 
 /** Formats problems for a person: each with its headline, source line and details, and then a summary. */
 function formatText({ problems, objects, skippedDocuments, getSourceLine }: CheckReport): string {
-  const blocks = problems.map((problem) => formatProblemBlock(problem, getSourceLine))
+  // Compact JSON has all its problems on one line of megabytes, which must not be searched again for each of them.
+  const redactedLines = new Map<string, string | undefined>()
+  const getRedactedLine: typeof getSourceLine = (file, line) => {
+    const key = `${file}:${line}`
+    if (!redactedLines.has(key)) redactedLines.set(key, redactPasswords(getSourceLine(file, line)))
+    return redactedLines.get(key)
+  }
+
+  const blocks = problems.map((problem) => formatProblemBlock(problem, getRedactedLine))
   const summary = `${formatSummary(problems, objects)}${formatSkippedCount(skippedDocuments)}\n`
   return [...blocks, summary].join('\n')
 }
 
-function formatProblemBlock(problem: Problem, getSourceLine: CheckReport['getSourceLine']): string {
+function formatProblemBlock(problem: Problem, getRedactedLine: CheckReport['getSourceLine']): string {
   const { headline, details } = layOutProblem(problem)
   const detailLines = details.map((detail) => `  ${detail}\n`)
-  return `${headline}\n${formatExcerpt(problem, getSourceLine)}${detailLines.join('')}`
+  return `${headline}\n${formatExcerpt(problem, getRedactedLine)}${detailLines.join('')}`
 }
 
 /** Formats the source line of a problem, with a caret below its column. A line of a Secret is never shown. */
 function formatExcerpt(
   { object, file, line, column = 1 }: Problem,
-  getSourceLine: CheckReport['getSourceLine'],
+  getRedactedLine: CheckReport['getSourceLine'],
 ): string {
   if (file === undefined || line === undefined || object.kind === 'Secret') return ''
-  const sourceLine = getSourceLine(file, line)
-  if (sourceLine === undefined) return ''
+  const text = getRedactedLine(file, line)
+  if (text === undefined) return ''
 
   // A long line is cut to a window that begins shortly before the problem. `column` counts from 1.
-  const text = redactPasswords(sourceLine)
   const problemOffset = column - 1
   const start = text.length <= MAX_EXCERPT_COLUMNS ? 0 : Math.max(0, problemOffset - EXCERPT_LEADING_COLUMNS)
   const end = start + MAX_EXCERPT_COLUMNS
@@ -67,10 +74,10 @@ function formatExcerpt(
 }
 
 /** Redacts passwords in a source line, because the output is retained in CI logs. */
-function redactPasswords(line: string): string {
+function redactPasswords(line: string | undefined): string | undefined {
   // This matches the value of `password`, and that of `passwordSecret` unless it is a map, which only names a Secret.
   const secret = /(\bpassword(?:["']?\s*:\s*|Secret["']?\s*:\s*(?=[^\s{])))(.+)/i
-  return line.replace(secret, (_, key: string, rest: string) => key + '*'.repeat(rest.length))
+  return line?.replace(secret, (_, key: string, rest: string) => key + '*'.repeat(rest.length))
 }
 
 function formatSummary(problems: readonly Problem[], objects: number): string {
