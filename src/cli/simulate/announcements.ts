@@ -6,10 +6,11 @@ import { SharerIndex } from '../../ipam/sharer-index.ts'
 import { compareStrings } from '../../lib/compare.ts'
 import { isAnnouncedWithoutEndpoints } from '../../model/service/compatibility.ts'
 import { assumeEndpointsOn, type Endpoint, parseEndpointSlice } from '../../model/service/endpoint-slice.ts'
+import { ADDRESS_BITS } from '../../net/ip.ts'
 import { formatCidr } from '../../net/prefix.ts'
 import { type BgpPlan, planBgp } from '../../plan/bgp.ts'
 import { groupEquivalentBgpNodes } from '../../plan/equivalent-bgp-nodes.ts'
-import { planL2ForAllNodes } from '../../plan/l2.ts'
+import { hasL2Announcer, planL2ForAllNodes } from '../../plan/l2.ts'
 import {
   checkAnyNodeAnnounces,
   checkServiceHasAdvertisement,
@@ -121,6 +122,19 @@ export class AnnouncementSimulator {
     const l2 = announcer ? announcer.claims.map(({ ip, interfaces }) => ({ ip, node: announcer.node, interfaces })) : []
     const bgp = this.#speakers.flatMap((node) => this.#buildBgpRows(node, plans.get(node)))
     return { l2: l2.toSorted((a, b) => compareStrings(a.ip, b.ip)), bgp, notAnnounced }
+  }
+
+  /** Returns the protocols with which any node announces a Service. This is cheaper than `getAnnouncements`. */
+  listProtocols(assigned: SimulatedService): readonly NotAnnouncedRow['protocol'][] {
+    if (!this.#state || !isAnnounced(assigned)) return []
+
+    const protocols: NotAnnouncedRow['protocol'][] = []
+    const service = assigned.announced ?? assigned.service
+    if (hasL2Announcer(service, this.#getEndpoints(assigned), this.#state)) protocols.push('layer2')
+
+    const bgpPlans = this.#state.model.bgpByPool.size > 0 ? [...this.#planBgpByNode(assigned).values()] : []
+    if (bgpPlans.some(({ announce }) => announce)) protocols.push('bgp')
+    return protocols
   }
 
   /** Returns the nodes over which a Service is balanced. The list is empty if the Service is not balanced. */
@@ -239,8 +253,21 @@ export class AnnouncementSimulator {
    * a single Service.
    */
   #mergeSharedRoutes(services: readonly SimulatedService[]): ReadonlySet<string> {
+    // Planning on every node is expensive. Without aggregation, only Services with the same address share a prefix.
+    const ads = [...(this.#state?.model.bgpByPool.values() ?? [])].flat()
+    const hasAggregates = ads.some(
+      (ad) => ad.aggregationLength < ADDRESS_BITS.ipv4 || ad.aggregationLengthV6 < ADDRESS_BITS.ipv6,
+    )
+    const usesByAddress = Map.groupBy(
+      services.flatMap(({ ips }) => ips),
+      (ip) => ip,
+    )
+    const candidates = services.filter(
+      ({ ips }) => hasAggregates || ips.some((ip) => usesByAddress.get(ip)?.length !== 1),
+    )
+
     const servicesByPrefix = new Map<string, SimulatedService[]>()
-    for (const assigned of services) {
+    for (const assigned of candidates) {
       const plans = new Set(this.#planBgpByNode(assigned).values())
       const routes = [...plans].flatMap((plan) => (plan.announce ? plan.routes : []))
       const prefixes = new Set(routes.map(({ route }) => formatCidr(route.prefix)))

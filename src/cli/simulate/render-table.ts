@@ -25,6 +25,11 @@ const MAX_INT64 = 2n ** 63n - 1n
 export function* renderSimulationTable(result: SimulationResult): Generator<string> {
   const { problems, held: unappliedConfigParts, snapshot, before, pools, ignored, assumptions } = result
 
+  // The slow part comes before the first output, because that ends the progress on a terminal.
+  const serviceRows = [...snapshot.services.values()].flatMap((assigned) =>
+    buildServiceRows(assigned, snapshot.announcements),
+  )
+
   if (before) {
     const changeRows = buildChangeRows([...diffSnapshots(before, snapshot)])
     yield formatTableSection('CHANGES', ['SERVICE', 'CHANGE', 'BEFORE', 'AFTER'], changeRows)
@@ -35,9 +40,6 @@ export function* renderSimulationTable(result: SimulationResult): Generator<stri
     yield formatMessageSection('NOT APPLIED', buildStaleConfigWarnings(unappliedConfigParts))
   }
 
-  const serviceRows = [...snapshot.services.values()].flatMap((assigned) =>
-    buildServiceRows(assigned, snapshot.announcements),
-  )
   yield formatTableSection('SERVICES', ['SERVICE', 'ADDRESS', 'POOL', 'ANNOUNCED'], serviceRows)
 
   const poolRows = pools.map(({ name, ...count }) => [

@@ -42,10 +42,9 @@ export function translateServiceSelector(
   const { matches, allowsNamespace, selectsName, namespace, labels } = readServiceSelector(field)
 
   // Cilium announces a Service that matches the selector only if it has no class, or Cilium's class for this protocol.
-  const selects: typeof matches = (service) => {
-    const ciliumClass = CLASSES[protocol]
-    return (service.loadBalancerClass ?? ciliumClass) === ciliumClass && matches(service)
-  }
+  const ciliumClass = CLASSES[protocol]
+  const hasCiliumClass: typeof matches = (service) => (service.loadBalancerClass ?? ciliumClass) === ciliumClass
+  const selects: typeof matches = (service) => hasCiliumClass(service) && matches(service)
   const record = (addresses: OldAnnouncement['addresses']): void => {
     for (const announcer of announcers) {
       translation.oldAnnouncements.push({ ...announcer, protocol, selects, addresses })
@@ -58,7 +57,7 @@ export function translateServiceSelector(
 
   // An advertisement cannot select a class, so it also announces the matching Services of other classes. A pool of
   // kube-vip that such a Service uses is left out, because its announcements would widen.
-  const ofOtherClass = translation.services.filter(({ service }) => matches(service) && !selects(service))
+  const ofOtherClass = translation.services.filter(({ service }) => !hasCiliumClass(service) && matches(service))
   const pools = translation.pools
     .filter(({ namespaces }) => namespaces?.some(allowsNamespace) ?? true)
     .filter((pool) => {

@@ -56,11 +56,13 @@ export function normalizeRanges(ranges: readonly IpRange[]): readonly IpRange[] 
 
 /** Removes addresses from a pool, and returns whether it had any of them. */
 export function removeRanges(pool: PoolDraft, removed: readonly IpRange[]): boolean {
+  const hasOverlap = pool.ranges.some((range) => removed.some((other) => doRangesOverlap(range, other)))
+  if (!hasOverlap) return false
+
   const sorted = normalizeRanges(removed)
   const listOverlaps = (range: IpRange): readonly IpRange[] => sorted.filter((other) => doRangesOverlap(range, other))
-  const hasOverlap = pool.ranges.some((range) => listOverlaps(range).length > 0)
   pool.ranges = pool.ranges.flatMap((range) => subtractRanges(range, listOverlaps(range)))
-  return hasOverlap
+  return true
 }
 
 /** Returns whether an address is in one of the ranges. */

@@ -247,15 +247,6 @@ function keepsAddresses({ addresses }: SourceService, after: SimulatedService): 
   return addresses.length > 0 && addresses.every((ip) => listLastingAddresses(after).includes(formatIp(ip)))
 }
 
-function listProtocols(after: SimulatedService, { announcements }: StepSnapshot): readonly Protocol[] {
-  const { l2, bgp } = announcements.getAnnouncements(after)
-
-  const protocols: Protocol[] = []
-  if (l2.length > 0) protocols.push('layer2')
-  if (bgp.length > 0) protocols.push('bgp')
-  return protocols
-}
-
 /**
  * Returns the announcements of a Service that the switch would end: those of its externalIPs, and each protocol that no
  * longer announces the addresses that it keeps. A change of its addresses is reported by `compareAddresses` instead.
@@ -277,7 +268,7 @@ function findLostAnnouncements(
 
   if (!after || !keepsAddresses(before, after)) return lost
 
-  const newProtocols = listProtocols(after, snapshot)
+  const newProtocols = snapshot.announcements.listProtocols(after)
   for (const protocol of translation.listOldProtocols(service, 'loadBalancer')) {
     // Any announcement replaces a protocol that has no equivalent.
     const isStillAnnounced = protocol === null ? newProtocols.length > 0 : newProtocols.includes(protocol)
@@ -335,7 +326,7 @@ function compareAddresses(
   if (added.length > 0) translation.review(root, `would also get ${added.join(', ')}`)
 
   const oldProtocols = translation.listOldProtocols(service, 'loadBalancer')
-  if (oldProtocols.size === 0 && listProtocols(after, snapshot).length === 0) {
+  if (oldProtocols.size === 0 && snapshot.announcements.listProtocols(after).length === 0) {
     translation.review(root, 'keeps its address, but nothing in the input announces it; add an advertisement')
   } else if (translation.oldAnnouncements.length === 0) {
     translation.reviewInput('the input does not say where the old load balancer announces, so that was not compared')
