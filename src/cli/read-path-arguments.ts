@@ -6,6 +6,7 @@ import { OperationalError } from '../lib/errors.ts'
 import { comparePaths, MAX_MANIFEST_BYTES, readFileIfChanged, walkManifestFiles } from '../manifests/find-files.ts'
 import type { NamedFileContent } from '../manifests/parse-manifest.ts'
 import { describeFileError } from '../manifests/store/errors.ts'
+import { runWithoutProgress } from './progress.ts'
 
 export type UnreadablePathErrorKind = { code: 'unreadablePath'; path: string }
 
@@ -33,7 +34,9 @@ export async function* readManifestsAtPath(path: string, onError: PathErrorHandl
   } else {
     // The path is stdin or a pipe, as in `metallb check <(helm template …)`.
     const stream = isStdin ? process.stdin : createReadStream(path)
-    yield { file: path, bytes: await readStream(path, stream) }
+    const read = () => readStream(path, stream)
+    // The user may be typing stdin, or answering a prompt of the program before this one in the pipeline.
+    yield { file: path, bytes: await (isStdin ? runWithoutProgress(read) : read()) }
   }
 }
 
