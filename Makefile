@@ -51,6 +51,7 @@ cluster-demo: packages-cluster native image ## Show a cluster of three nodes wit
 
 fleet-demo: packages-fleet native ## Show one Service in three clusters
 	@tools/third-party/build-kubernetes >/dev/null
+	@tools/third-party/unpack-debian chart >/dev/null
 	@node demo/fleet/demo.ts $(DEMO)
 
 quickstart-kind: ## Install on a new kind cluster, and show a failover
@@ -87,6 +88,7 @@ bench-failover: packages-integration native image ## Measure what a client sees 
 
 bench-fleet: packages-integration native ## Measure what a client sees when one of two clusters fails
 	@tools/third-party/build-kubernetes >/dev/null
+	@tools/third-party/unpack-debian chart >/dev/null
 	@node test/bench/fleet-failover/run.ts $(BENCH)
 
 # SOAK_SECONDS (3600) and SOAK_BUSY_SECONDS (600) set the durations of the soak tests.

@@ -8,6 +8,7 @@ import { join } from 'node:path'
 import { generateMtlsKeys } from '../../../src/features/fleet/lib/mtls-keys.ts'
 import type { ApiClient, Manifest } from '../apiserver/api-client.ts'
 import { NAMESPACE } from '../apiserver/credentials.ts'
+import { fetchChartPrograms } from './chart-programs.ts'
 import { LoggedProcess } from './logged-process.ts'
 import type { NetnsHost } from './netns-host.ts'
 
@@ -54,7 +55,8 @@ export function startHaproxy(
 
   const mode = upstream.startsWith('/') ? 'tcp' : 'http'
   const variables = ['env', `CONTROL_MODE=${mode}`, `POD_IP=${podIp}`, `CONTROLLED=${upstream}`]
-  const command = [...variables, 'setpriv', '--pdeathsig', 'KILL', 'haproxy', '-db', '-f', file]
+  const haproxy = join(fetchChartPrograms(), 'haproxy')
+  const command = [...variables, 'setpriv', '--pdeathsig', 'KILL', haproxy, '-db', '-f', file]
   return new LoggedProcess({ name: 'haproxy', command, ...(host && { host }) }, directory)
 }
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Runs a real HAProxy (the Debian package) with the configuration from the Helm chart. */
+/** Runs a real HAProxy in the minor version and with the configuration of the Helm chart. */
 import { readFileSync } from 'node:fs'
 import { connect } from 'node:net'
 import { join } from 'node:path'

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Runs a real PowerDNS (the Debian package) with the configuration from the Helm chart. */
+/** Runs a real PowerDNS in the minor version and with the configuration of the Helm chart. */
 import { mkdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { fetchChartPrograms } from './chart-programs.ts'
 import { LoggedProcess } from './logged-process.ts'
 import type { NetnsHost } from './netns-host.ts'
 
@@ -39,7 +40,7 @@ export async function startNameServer(options: NameServerOptions): Promise<Logge
   const chartLines = readFileSync(CHART_CONFIG_FILE, 'utf8').matchAll(/^[a-z].*$/gm)
   const chartSettings = Array.from(chartLines, ([line]) => line)
   const flags = [...chartSettings, ...overrides].map((setting) => `--${setting}`)
-  const command = ['setpriv', '--pdeathsig', 'KILL', 'pdns_server', ...flags]
+  const command = ['setpriv', '--pdeathsig', 'KILL', join(fetchChartPrograms(), 'pdns_server'), ...flags]
   const server = new LoggedProcess({ name: 'pdns_server', command, ...(host && { host }) }, directory)
 
   await server.waitForLog(READY_LOG_LINE)

@@ -35,9 +35,12 @@ function splitRouteBlocks(text: string): string[][] {
   return found
 }
 
+/** Returns the attribute by its name in BIRD 2, which prints `BGP.as_path` where BIRD 3 prints `bgp_path`. */
 function parseAttribute(line: string): [string, string][] {
-  const [, name, value = ''] = /^\tBGP\.(\w+): ?(.*)$/.exec(line) ?? []
-  return name === undefined ? [] : [[name, value.trim()]]
+  const [, name, value = ''] = /^\t(?:BGP\.|bgp_)(\w+): ?(.*)$/.exec(line) ?? []
+  if (name === undefined) return []
+
+  return [[name === 'path' ? 'as_path' : name, value.trim()]]
 }
 
 function buildRoute(head: Pick<ReceivedRoute, 'prefix' | 'peer' | 'stale'>, attributes: Attributes): ReceivedRoute {

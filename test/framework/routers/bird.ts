@@ -14,7 +14,7 @@ import {
 } from './router.ts'
 import { RouterProcessGroup } from './router-processes.ts'
 
-/** Runs BIRD 2 as a test router and queries it through its control socket. */
+/** Runs BIRD 2 or 3 as a test router and queries it through its control socket. */
 export class BirdRouter implements TestRouter {
   readonly kind = 'bird'
   readonly name: string

@@ -12,7 +12,8 @@ import { parseFrrRoutes, parseFrrSession } from './frr-output.ts'
 import type { ReceivedRoute, RouterConfig, RouterLocation, RouterSessionState, TestRouter } from './router.ts'
 import { RouterProcessGroup } from './router-processes.ts'
 
-const DAEMON_DIRECTORY = '/usr/lib/frr'
+/** Directory of bgpd, bfdd and zebra. `tools/third-party/unpack-debian newest` selects its own. */
+export const FRR_DAEMON_DIRECTORY = process.env['METALLB_FRR_DAEMONS'] ?? '/usr/lib/frr'
 type ExtraDaemon = 'zebra' | 'bfdd'
 
 export class FrrRouter implements TestRouter {
@@ -53,7 +54,7 @@ export class FrrRouter implements TestRouter {
     const shared = ['--vty_socket', this.#directory, '-z', path('zserv.api'), '-P', '0', '--log', 'stdout']
     const startDaemon = (name: string, ...flags: readonly string[]): void => {
       const fileFlags = ['-f', path(`${name}.conf`), '-i', path(`${name}.pid`)]
-      this.#processes.start(name, [`${DAEMON_DIRECTORY}/${name}`, ...shared, ...fileFlags, ...flags])
+      this.#processes.start(name, [`${FRR_DAEMON_DIRECTORY}/${name}`, ...shared, ...fileFlags, ...flags])
     }
 
     if (this.#extraDaemons.length > 0) {
@@ -67,7 +68,7 @@ export class FrrRouter implements TestRouter {
     }
 
     if (this.#extraDaemons.includes('bfdd')) {
-      startDaemon('bfdd', '--bfdctl', path('bfdd.sock'))
+      startDaemon('bfdd')
       await this.#processes.waitUntilResponsive(() => this.#runVtysh('bfdd', 'show version'))
     }
 

@@ -9,6 +9,7 @@ import { execFileSync } from 'node:child_process'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { FRR_DAEMON_DIRECTORY } from '../../framework/routers/frr.ts'
 import { after, before, test } from 'node:test'
 import type { BgpStream } from '../../../src/net/bgp-sockets.ts'
 import { createBgpSocketFactory } from '../../../src/os/bgp-sockets.ts'
@@ -64,7 +65,7 @@ function startFrr(): void {
   const commonArgs = ['--vty_socket', directory, '-z', join(directory, 'zserv.api'), '-P', '0']
   for (const name of ['zebra', 'bgpd']) {
     const daemonArgs = ['-f', join(directory, `${name}.conf`), '-i', join(directory, `${name}.pid`)]
-    other.start(`/usr/lib/frr/${name}`, ...commonArgs, ...daemonArgs)
+    other.start(join(FRR_DAEMON_DIRECTORY, name), ...commonArgs, ...daemonArgs)
   }
 }
 

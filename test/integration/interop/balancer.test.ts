@@ -10,8 +10,8 @@ import { HaproxyPublisher } from '../../../src/features/fleet/fleet-controller/p
 import { sleep, systemClock } from '../../../src/lib/clock.ts'
 import { createLog } from '../../../src/lib/log.ts'
 import { createStaticServerPods, mountControlKeys } from '../../framework/netns/control-port.ts'
-import { READINESS_PORT, startBalancer } from '../../framework/netns/haproxy.ts'
-import { pollUntil } from '../../framework/netns/poll.ts'
+import { READINESS_PORT, readBalancerServers, startBalancer } from '../../framework/netns/haproxy.ts'
+import { eventually, pollUntil } from '../../framework/netns/poll.ts'
 import {
   BALANCER_ENDPOINT,
   blackholeClusters,
@@ -64,6 +64,20 @@ async function routeClients(text: string, expectedCluster: string): Promise<void
   await pollUntil(allArrive, () => `not all clients arrive at ${expectedCluster}`)
 }
 
+/** Applies targets that have no backups, and waits until HAProxy's healthy servers have exactly their weights. */
+async function applyTargets(text: string): Promise<void> {
+  const destinations = parseDestinations(text)
+  balancer.publish(SHOP, destinations)
+
+  await eventually(async () => {
+    const servers = await readBalancerServers(plan.directory)
+    assert.deepEqual(
+      servers.filter(({ isUp }) => isUp).map(({ weight }) => weight),
+      destinations.targets.map(({ weight }) => weight),
+    )
+  })
+}
+
 /**
  * Waits until the cluster serves a client, asserts that it serves all later clients too, and returns the wait in
  * milliseconds.
@@ -98,19 +112,25 @@ test('HAProxy control port rejects every client except the fleet controller', as
   await assertControlPortRequiresFleetKey(plan, 'show servers state\n', /srv_admin_state/)
 })
 
-test('HAProxy distributes clients across clusters by weight', async () => {
-  const percents = { a: 70, b: 20, c: 10 }
-  balancer.publish(SHOP, parseDestinations('a70 b20 c10'))
-  await pollUntil(
-    async () => (await queryBalancer()) === 'c' || undefined,
-    () => 'cluster c does not respond',
-  )
-  const names = await queryBalancerRepeatedly(1000)
-  for (const [name, percent] of Object.entries(percents)) {
-    const measured = names.filter((entry) => entry === name).length / 10
-    assert.ok(Math.abs(measured - percent) <= 2, `${name}: ${measured} %`)
-  }
-})
+const WEIGHT_CASES = [
+  { targets: 'a70 b20 c10', percents: { a: 70, b: 20, c: 10 } },
+  // Small weights are the default, and some of HAProxy's algorithms follow them only roughly.
+  { targets: 'a1 b1', percents: { a: 50, b: 50, c: 0 } },
+  { targets: 'a1 b1 c1', percents: { a: 33.3, b: 33.3, c: 33.3 } },
+  { targets: 'a3 b1', percents: { a: 75, b: 25, c: 0 } },
+]
+for (const { targets, percents } of WEIGHT_CASES) {
+  test(`HAProxy distributes clients within 2 percentage points of the weights ${targets}`, async () => {
+    await applyTargets(targets)
+
+    const names = await queryBalancerRepeatedly(600)
+
+    for (const [name, percent] of Object.entries(percents)) {
+      const measured = (100 * names.filter((entry) => entry === name).length) / names.length
+      assert.ok(Math.abs(measured - percent) <= 2, `${name}: ${measured} %`)
+    }
+  })
+}
 
 test('HAProxy keeps an open client connection when the cluster behind it stops being a traffic target', async () => {
   await routeClients('a | b', 'a')

@@ -23,12 +23,13 @@ import { buildEndpointSlice, buildService } from '../../../framework/apiserver/o
 import { createScratchDirectory } from '../../../framework/apiserver/scratch-directory.ts'
 import { waitForObject, waitForObjects } from '../../../framework/apiserver/wait-for-objects.ts'
 import { mention } from '../../../framework/mention.ts'
+import { fetchChartPrograms } from '../../../framework/netns/chart-programs.ts'
 import { createServerPod, mountControlKeys, startHaproxy } from '../../../framework/netns/control-port.ts'
 import { startBalancer } from '../../../framework/netns/haproxy.ts'
 import type { LoggedProcess } from '../../../framework/netns/logged-process.ts'
 import { pollUntil } from '../../../framework/netns/poll.ts'
 import { startNameServer } from '../../../framework/netns/powerdns.ts'
-import { run } from '../../../framework/netns/run-command.ts'
+import { run, SEARCH_PATH } from '../../../framework/netns/run-command.ts'
 
 const VALUES = `
 fleet:
@@ -116,8 +117,9 @@ async function startFleetController(pod: string): Promise<MetallbProcess> {
 /** Runs the chart's readiness probe for each PowerDNS Pod, and returns whether each one passed. */
 async function runReadinessProbes(): Promise<readonly boolean[]> {
   const command = getNestedList(await getFirstContainer('dns'), 'readinessProbe', 'exec', 'command').map(String)
+  const withChartPrograms = ['env', `PATH=${fetchChartPrograms()}:${SEARCH_PATH}`]
   const probes = DNS_PODS.map(({ directory }) =>
-    run(command.map((argument) => argument.replace('/var/lib/powerdns', directory))),
+    run([...withChartPrograms, ...command.map((argument) => argument.replace('/var/lib/powerdns', directory))]),
   )
   return (await Promise.allSettled(probes)).map(({ status }) => status === 'fulfilled')
 }
