@@ -70,7 +70,9 @@ test("promtool accepts the chart's alerting rules", () => {
   const rule = parseAllDocuments(rendered).find((document) => document.get('kind') === 'PrometheusRule')
   // promtool can open /dev/stdin only if it is a pipe.
   const check = 'cat | promtool check rules --lint-fatal /dev/stdin'
-  const output = execFileSync('sh', ['-c', check, join(fetchChartPrograms(), 'haproxy')], { input: stringify(rule?.get('spec')) })
+  const output = execFileSync('sh', ['-c', check, join(fetchChartPrograms(), 'haproxy')], {
+    input: stringify(rule?.get('spec')),
+  })
   assert.match(output.toString(), /SUCCESS: 31 rules found/)
 })
 
@@ -113,8 +115,7 @@ test("HAProxy accepts the chart's haproxy.cfg, which equals the test framework's
   const ports = { ':::20000 v4v6': '443:default:shop.v2:8443', ':::20001 v4v6': '80:default:shop' }
   assert.equal(file, renderBalancerConfig(ports))
   const input = file.replaceAll('/etc/metallb/control', await mountControlKeys(createScratchDirectory('keys')))
-  const check =
-    'cat | CONTROL_MODE=tcp POD_IP=2001:db8::1 CONTROLLED=/run/haproxy/runtime.sock "$0" -c -f /dev/stdin'
+  const check = 'cat | CONTROL_MODE=tcp POD_IP=2001:db8::1 CONTROLLED=/run/haproxy/runtime.sock "$0" -c -f /dev/stdin'
   execFileSync('sh', ['-c', check], { input, stdio: 'pipe' })
 })
 

@@ -12,6 +12,9 @@ let directory: string | undefined
  * is impossible in a sandbox. Throws if the download fails, and prints the cause to stderr.
  */
 export function fetchChartPrograms(): string {
-  directory ??= execFileSync(UNPACK_SCRIPT, ['chart'], { encoding: 'utf8', stdio: ['ignore', 'pipe', 'inherit'] }).trim()
+  directory ??= execFileSync(UNPACK_SCRIPT, ['chart'], {
+    encoding: 'utf8',
+    stdio: ['ignore', 'pipe', 'inherit'],
+  }).trim()
   return directory
 }

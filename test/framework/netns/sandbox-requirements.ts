@@ -58,6 +58,10 @@ const REQUIREMENTS: readonly SandboxRequirement[] = [
       process.env['METALLB_RELEASED_DIRECTORY'] = build('tools/test/build-released-version')
     },
   },
+  {
+    files: 'integration/{apiserver/fleet/*,interop/@(balancer|fleet-dns).*}',
+    prepare: () => build('tools/third-party/unpack-debian chart'),
+  },
   { files: 'integration/interop/fleet-dns.*', prepare: () => build('tools/third-party/build-coredns') },
   { files: '{e2e,matrix}/*', prepare: () => build('tools/third-party/build-kubernetes node') },
   {

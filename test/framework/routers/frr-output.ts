@@ -13,7 +13,9 @@ type Path = Readonly<{
   nexthops: readonly { ip: string }[]
   peer: { peerId: string }
 }>
-type Table = Readonly<{ routes?: Readonly<Record<string, readonly (Path | { prefix: string })[]>> }>
+/** FRR 8 lists the paths of a prefix after a header, and FRR 10 has them in a field of the header. */
+type Destination = readonly (Path | { prefix: string })[] | Readonly<{ paths: readonly Path[] }>
+type Table = Readonly<{ routes?: Readonly<Record<string, Destination>> }>
 
 type Neighbor = Readonly<{
   bgpState: string
@@ -33,9 +35,10 @@ const WELL_KNOWN: ReadonlyMap<string, string> = new Map([
 /** Parses the output of `show bgp FAMILY unicast json detail`. */
 export function parseFrrRoutes(text: string): ReceivedRoute[] {
   const { routes = {} }: Table = JSON.parse(text)
-  return Object.entries(routes).flatMap(([prefix, entries]) =>
-    entries.flatMap((entry) => ('peer' in entry ? [buildRoute(prefix, entry)] : [])),
-  )
+  return Object.entries(routes).flatMap(([prefix, destination]) => {
+    const entries = 'paths' in destination ? destination.paths : destination
+    return entries.flatMap((entry) => ('peer' in entry ? [buildRoute(prefix, entry)] : []))
+  })
 }
 
 function buildRoute(prefix: string, path: Path): ReceivedRoute {

@@ -9,11 +9,11 @@ import { execFileSync } from 'node:child_process'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { FRR_DAEMON_DIRECTORY } from '../../framework/routers/frr.ts'
 import { after, before, test } from 'node:test'
 import type { BgpStream } from '../../../src/net/bgp-sockets.ts'
 import { createBgpSocketFactory } from '../../../src/os/bgp-sockets.ts'
 import { waitUntil } from '../../framework/netns/poll.ts'
+import { FRR_DAEMON_DIRECTORY } from '../../framework/routers/frr.ts'
 import {
   createRouterDiscoveryFixture,
   createVethPair,

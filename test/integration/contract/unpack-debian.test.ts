@@ -52,7 +52,6 @@ function unpackFromArchive(haproxyVersions: readonly string[]) {
 
 const PROGRAMS = [
   { name: 'pdns_server', flag: '--version', minorVersion: POWERDNS },
-  { name: 'pdns_control', flag: '--version', minorVersion: POWERDNS },
   { name: 'haproxy', flag: '-v', minorVersion: HAPROXY },
 ]
 for (const { name, flag, minorVersion } of PROGRAMS) {
