@@ -1,13 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Measures how the CPU time of the bundle's commands, reloads and webhook grows with their input. */
 import { join } from 'node:path'
+import { inspect } from 'node:util'
 import { buildBundle } from '../../../tools/build/bundle.ts'
 import { createScratchDirectory } from '../../framework/apiserver/scratch-directory.ts'
 import { isRowSelected } from '../bench-scale.ts'
 import { CLUSTER_ROWS } from '../interfaces/cluster-rows.ts'
 import { DAEMON_ROWS } from '../interfaces/daemon-rows.ts'
 import { OFFLINE_ROWS } from '../interfaces/offline-rows.ts'
-import type { Measurement } from '../measurement.ts'
+import type { Figure, Measurement } from '../measurement.ts'
 import { formatAmount } from '../report.ts'
 
 // The rows that leave an API server running come last, so that it does not compete with the others.
@@ -22,9 +23,15 @@ export async function bench(): Promise<readonly Measurement[]> {
 
   const measurements: Measurement[] = []
   for (const { name, measure } of ROWS.filter((row) => isRowSelected(row.name))) {
-    const figure = await measure(join(dist, 'metallb'))
+    const figure = await measure(join(dist, 'metallb')).catch(reportCrash)
     measurements.push({ name, ...figure })
     process.stderr.write(`${name}: ${formatAmount(figure.value, figure.unit)}${figure.note ? ` (${figure.note})` : ''}\n`)
   }
   return measurements
+}
+
+/** Returns a figure that fails the run, so that one row cannot take the figures of all others with it. */
+function reportCrash(error: unknown): Figure {
+  process.stderr.write(`${inspect(error)}\n`)
+  return { value: Number.NaN, unit: '', threshold: 0, note: 'the measurement crashed' }
 }

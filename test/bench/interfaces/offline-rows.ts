@@ -50,9 +50,9 @@ export const OFFLINE_ROWS: readonly Row[] = [
   defineRow('check', getInput('nodePeers')),
   defineRow('check', getInput('singleAddresses')),
   defineRow('check', getInput('sharedAddress')),
-  defineRow('check', getInput('missingPools'), PROBLEMS),
-  defineRow('check', getInput('misspeltAdvertisements')),
-  defineRow('check', getInput('oneAddress'), PROBLEMS),
+  defineRow('check --strict', getInput('missingPools'), PROBLEMS),
+  defineRow('check --strict', getInput('misspeltAdvertisements'), PROBLEMS),
+  defineRow('check --strict', getInput('oneAddress'), PROBLEMS),
 
   defineRow('simulate -o json', getInput('usual')),
   defineRow('simulate -o json', getInput('nodePeers')),
