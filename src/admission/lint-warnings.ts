@@ -2,7 +2,7 @@
 /** Warns when an object is applied that is valid, but will probably not do what its author wants. */
 
 import { lintIneffectiveRestrictions } from '../diagnostics/lint/ineffective-restrictions.ts'
-import { buildLintWarning } from '../diagnostics/lint/lint-context.ts'
+import { buildLintWarning, listMetallbObjects } from '../diagnostics/lint/lint-context.ts'
 import { lintNodeSelectors } from '../diagnostics/lint/node-selectors.ts'
 import type { Problem } from '../lib/config-problem.ts'
 import { getObjectKey, getObjectRefKey, type KubeObject } from '../lib/kube-object.ts'
@@ -36,16 +36,17 @@ export function buildLintWarnings(object: KubeObject, input: AdmissionLintInput)
   const isOwn = (problem: Problem) => getObjectRefKey(problem.object) === key
   const previousProblems = after.every(isOwn) ? [] : lint(input)
   const before = new Set(previousProblems.map(formatAdmissionProblem))
+  const objectsByKey = new Map(objects.map((other) => [getObjectKey(other), other]))
 
   return after
     .filter((problem) => isOwn(problem) || !before.has(formatAdmissionProblem(problem)))
-    .filter((problem) => !isAcknowledged(problem, objects))
+    .filter((problem) => !isAcknowledged(problem, objectsByKey))
     .slice(0, MAX_WARNINGS)
     .map(formatAdmissionProblem)
 }
 
-function isAcknowledged({ code, object: ref }: Problem, objects: readonly KubeObject[]): boolean {
-  const object = objects.find((candidate) => getObjectKey(candidate) === getObjectRefKey(ref))
+function isAcknowledged({ code, object: ref }: Problem, objects: ReadonlyMap<string, KubeObject>): boolean {
+  const object = objects.get(getObjectRefKey(ref))
   return object !== undefined && listAcknowledgedCodes(object).includes(code)
 }
 
@@ -56,10 +57,11 @@ function isAcknowledged({ code, object: ref }: Problem, objects: readonly KubeOb
 function lint({ objects, namespace, nodeNetworks }: AdmissionLintInput): readonly Problem[] {
   const context = { draft: loadConfig(objects, { namespace }), objects, invalidKinds: new Set<string>() }
   const { pools, l2ByPool } = context.draft.model
+  const poolObjects = new Map(listMetallbObjects(context, 'IPAddressPool').map((pool) => [pool.metadata.name, pool]))
 
   const poolsOutsideNetworks = pools.flatMap((pool) => {
     const networks = nodeNetworks.filter(({ family }) => pool.blocks.some(({ range }) => range.family === family))
-    const object = objects.find(({ kind, metadata }) => kind === 'IPAddressPool' && metadata.name === pool.name)
+    const object = poolObjects.get(pool.name)
     if (!object || !l2ByPool.has(pool.name) || networks.length === 0) return []
 
     // An advertisement may name an interface that is attached to the pool's network but has no address in that network.

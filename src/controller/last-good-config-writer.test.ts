@@ -10,6 +10,7 @@ import { readLastGoodConfigMap } from '../daemon/last-good-configmap.ts'
 import { type Clock, systemClock } from '../lib/clock.ts'
 import type { KubeObject } from '../lib/kube-object.ts'
 import { createLog } from '../lib/log.ts'
+import { runToCompletion } from '../lib/steps.ts'
 import { EMPTY_MERGED_CONFIG, type LastGoodConfig, mergeWithLastGoodConfig } from '../model/config/merge-last-good.ts'
 import { LastGoodConfigWriter } from './last-good-config-writer.ts'
 
@@ -18,7 +19,9 @@ const quickClock = { ...systemClock, after: (ms: number, fire: () => void) => sy
 const sleepBriefly = () => waitTimerTicks(50)
 
 const buildLastGoodConfig = (...objects: KubeObject[]): LastGoodConfig =>
-  mergeWithLastGoodConfig({ objects, unparsable: [] }, EMPTY_MERGED_CONFIG.lastGood, { namespace: NAMESPACE }).lastGood
+  runToCompletion(
+    mergeWithLastGoodConfig({ objects, unparsable: [] }, EMPTY_MERGED_CONFIG.lastGood, { namespace: NAMESPACE }),
+  ).lastGood
 
 function createFixture(clock: Clock = quickClock) {
   const api = new ScriptedKubeApi()

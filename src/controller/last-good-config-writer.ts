@@ -2,7 +2,7 @@
 
 import { ConfigMapPublisher } from '../daemon/configmap-publisher.ts'
 import { Job } from '../daemon/job.ts'
-import { serializeLastGoodConfig } from '../daemon/last-good-config-codec.ts'
+import { serializeLastGoodConfigInSteps } from '../daemon/last-good-config-codec.ts'
 import {
   encodeLastGoodConfigMap,
   type KubeApiWithNamespace,
@@ -14,6 +14,7 @@ import { computeRetryDelayMs } from '../kube/retry-backoff.ts'
 import { type Clock, sleep } from '../lib/clock.ts'
 import { OperationalError } from '../lib/errors.ts'
 import type { Log } from '../lib/log.ts'
+import { TimeSlicer } from '../lib/time-slicer.ts'
 import type { LastGoodConfig } from '../model/config/merge-last-good.ts'
 
 export type LastGoodConfigWriterOptions = KubeApiWithNamespace &
@@ -39,6 +40,7 @@ export class LastGoodConfigWriter {
   readonly #options: LastGoodConfigWriterOptions
   readonly #publisher: ConfigMapPublisher<string>
   readonly #job: Job
+  readonly #timeSlicer = new TimeSlicer()
   readonly #closing = new AbortController()
   #config: LastGoodConfig | null = null
 
@@ -111,8 +113,8 @@ export class LastGoodConfigWriter {
   }
 
   async #write(): Promise<boolean> {
-    const text = this.#config && serializeLastGoodConfig(this.#config)
-    if (text === null || !this.#options.mayWrite()) return false
+    const text = this.#config && (await this.#timeSlicer.run(serializeLastGoodConfigInSteps(this.#config)))
+    if (text === null || this.#config === null || !this.#options.mayWrite()) return false
 
     this.#publisher.stored ??= await this.#readStored()
     return this.#publisher.publish(text)

@@ -68,7 +68,7 @@ export class NewPoolProbeWaiter {
     const isFirstCall = this.#model === undefined
     const previousCandidates = this.#candidates
 
-    const candidates = model ? listCandidates(model) : []
+    const candidates = model ? listCandidates(model, previousCandidates) : []
     this.#model = model
     this.#candidates = new Map(candidates.map((candidate) => [candidate.pool.name, candidate]))
 
@@ -94,11 +94,17 @@ export class NewPoolProbeWaiter {
  * Returns the pools that may be announced on Layer 2. This includes pools without any advertisement, because `kubectl
  * apply` creates the L2Advertisement just after the pool.
  */
-function listCandidates({ pools, l2ByPool, bgpByPool }: ConfigModel): readonly Candidate[] {
+function listCandidates(
+  { pools, l2ByPool, bgpByPool }: ConfigModel,
+  previous: ReadonlyMap<string, Candidate>,
+): readonly Candidate[] {
   return pools.flatMap((pool) => {
     const isAdvertised = (l2ByPool.get(pool.name) ?? []).length > 0
     const isBgpOnly = !isAdvertised && (bgpByPool.get(pool.name) ?? []).length > 0
-    return isBgpOnly ? [] : { pool, id: formatPoolNameWithRangeHash(pool), isAdvertised }
+    if (isBgpOnly) return []
+
+    const known = previous.get(pool.name)
+    return { pool, id: known?.pool === pool ? known.id : formatPoolNameWithRangeHash(pool), isAdvertised }
   })
 }
 

@@ -8,7 +8,6 @@ import {
   buildHostnameSelector,
   buildL2Advertisement,
   buildMetallbObject,
-  buildNamespaceObject,
   buildNodeObject,
   buildPeerObject,
   buildPoolObject,
@@ -79,21 +78,9 @@ const CHANGES: Readonly<{ name: string; before: KubeObject | null; after: KubeOb
     needsReload: true,
   },
   {
-    name: 'the labels of a Node change',
-    before: buildNodeObject('n1'),
-    after: buildNodeObject('n1', { rack: '7' }),
-    needsReload: true,
-  },
-  {
     name: 'a Node becomes NetworkUnavailable',
     before: buildNodeObject('n1'),
     after: buildNodeObject('n1', {}, { conditions: [{ type: 'NetworkUnavailable', status: 'True' }] }),
-    needsReload: true,
-  },
-  {
-    name: 'the labels of a Namespace change',
-    before: buildNamespaceObject('x'),
-    after: buildNamespaceObject('x', { team: 'a' }),
     needsReload: true,
   },
   {

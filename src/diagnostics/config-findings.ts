@@ -6,6 +6,7 @@ import type { KubeObject } from '../lib/kube-object.ts'
 import { asRecord } from '../lib/unstructured.ts'
 import { isManagedByController } from '../model/config/managed-by.ts'
 import { selectPools } from '../model/config/resolve-selectors.ts'
+import { LabelIndex } from '../model/label-index.ts'
 import { getNames } from '../model/message-format.ts'
 import { CONTROL_PLANE_LABELS, EXCLUDE_FROM_LB_LABEL } from '../model/node/node.ts'
 import type { L2AdvertisementSpec, LabelSelector } from '../model/resources.generated.ts'
@@ -60,6 +61,7 @@ export function listAdvertisementCauses(pool: string, context: LintContext): rea
  */
 function indexAdvertisementCauses(context: LintContext): ReadonlyMap<string, readonly CauseReference[]> {
   const { l2, bgp, model } = context.draft
+  const pools = new LabelIndex(model.pools)
   const causes = new Map<string, readonly CauseReference[]>()
 
   for (const [kind, parsed] of [['L2Advertisement', l2] as const, ['BGPAdvertisement', bgp] as const]) {
@@ -67,7 +69,7 @@ function indexAdvertisementCauses(context: LintContext): ReadonlyMap<string, rea
       const asWritten = parsed.find(({ advertisement }) => advertisement.name === object.metadata.name)
       const typoPatch = buildTypoPatch(object, context.objects) ?? {}
       const { spec: correctedSpec } = applyObjectEdit({ object, patch: typoPatch })
-      const intendedPools = selectPools(asRecord(correctedSpec), model.pools, NOOP_PROBLEM_REPORTER)
+      const intendedPools = selectPools(asRecord(correctedSpec), pools, NOOP_PROBLEM_REPORTER)
 
       for (const { name } of intendedPools) {
         const codes: CauseReference['code'][] = []

@@ -33,7 +33,7 @@ import type { AllocationTable, CandidateAllocation } from './allocation-table.ts
 import { isIntendedUse } from './infrastructure-addresses.ts'
 import { getPrimaryFamily, listFamilies } from './ip-family.ts'
 import { checkNamespaceLabelsSize } from './oversized-objects.ts'
-import { checkServiceAllocation, listAutoAssignPoolGroups } from './pool-selection.ts'
+import { checkServiceAllocation } from './pool-selection.ts'
 import { reusePreviousAddresses } from './previous-address.ts'
 import { canShareWithRetainedService } from './reservation-policy.ts'
 
@@ -140,7 +140,7 @@ function searchPools(table: AllocationTable, request: AllocationRequest): Alloca
 
   if (table.pools.length === 0) return createAllocateFailure(createNoPoolsError())
   if (!requested.ok) return createAllocateFailure(requested.error)
-  const oversized = checkNamespaceLabelsSize(table.pools, service)
+  const oversized = checkNamespaceLabelsSize(table.selector.unknownNamespaces, service)
   if (oversized) return createAllocateFailure(oversized)
   if (familySet === null) return createAllocateFailure(createUnknownFamilyError(service.headless))
 
@@ -178,7 +178,7 @@ function allocateFromPool(table: AllocationTable, request: AllocationRequest): A
  * taken only if no group has any other.
  */
 function allocateAutomatically(table: AllocationTable, request: AllocationRequest): AllocateResult {
-  const groups = listAutoAssignPoolGroups(table.pools, request.service)
+  const groups = table.selector.listAutoAssignGroups(request.service)
 
   // Cilium puts Services with one sharing key on one address, even if an earlier pool has a free one. Only Cilium's
   // sharing key comes with a list of other namespaces.

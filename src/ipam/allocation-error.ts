@@ -8,6 +8,7 @@
 import type { Diagnostic } from '../lib/diagnostic.ts'
 import { pluralize } from '../lib/plural.ts'
 import { formatDidYouMeanHint, formatList, quoteUserString } from '../model/message-format.ts'
+import type { Pool } from '../model/pool/pool.ts'
 import { CILIUM_CROSS_NAMESPACE_ANNOTATIONS } from '../model/service/compatibility.ts'
 import {
   describeServiceForTenant,
@@ -216,7 +217,7 @@ export type PoolFamilyUsage = Readonly<{
  * requests no pool.
  */
 export function createPoolExhaustedError(requestedPool: string, usages: readonly PoolFamilyUsage[]): AllocationError {
-  const sentences = joinPoolSentences(usages.map(describeFullPool))
+  const sentences = joinPoolSentences(usages, describeFullPool)
   const message =
     requestedPool === ''
       ? `There are no available IPs. ${sentences}Add addresses to a pool.`
@@ -234,22 +235,22 @@ function describeFullPool(usage: PoolFamilyUsage): string {
   return `${description} and ${withheld} ${restriction} (${describeExcludedAddress(firstWithheld)})`
 }
 
-/** Ends each of the first few descriptions of pools with a full stop and a space, and counts the others. */
-function joinPoolSentences(descriptions: readonly string[]): string {
-  const shown = descriptions.slice(0, MAX_DESCRIBED_POOLS)
-  const omitted = descriptions.length - shown.length
+/** Describes the first few pools in sentences that end with a full stop and a space, and counts the others. */
+function joinPoolSentences<T>(pools: readonly T[], describe: (pool: T) => string): string {
+  const shown = pools.slice(0, MAX_DESCRIBED_POOLS).map(describe)
+  const omitted = pools.length - shown.length
   if (omitted > 0) shown.push(`This list omits ${omitted} more`)
   return shown.map((text) => `${text}. `).join('')
 }
 
 /**
- * Returns the error for a Service that no pool selects for automatic allocation. Each entry of `reasons` describes one
- * pool.
+ * Returns the error for a Service that no pool selects for automatic allocation. `describe` says why a pool does
+ * not.
  */
-export function createNoAvailablePoolError(reasons: readonly string[]): AllocationError {
+export function createNoAvailablePoolError(pools: readonly Pool[], describe: (pool: Pool) => string): AllocationError {
   return {
     code: 'noAvailablePool',
-    message: `There are no available IPs: no pool selects this Service. ${joinPoolSentences(reasons)}Give the Service or its Namespace the labels that a pool selects, change the serviceAllocation of a pool, or add a pool.`,
+    message: `There are no available IPs: no pool selects this Service. ${joinPoolSentences(pools, describe)}Give the Service or its Namespace the labels that a pool selects, change the serviceAllocation of a pool, or add a pool.`,
   }
 }
 

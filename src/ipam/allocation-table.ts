@@ -8,6 +8,7 @@ import { formatIp, type Ip, type IpFamily, isSameIp, parseIp } from '../net/ip.t
 import { isBuggyIp, UNBOUNDED_CAPACITY } from './free-ranges.ts'
 import { type ExcludedAddress, type ExcludedAddresses, isWithheld } from './infrastructure-addresses.ts'
 import { isSharing, type SharingConflict, type SharingParams } from './ip-sharing.ts'
+import { PoolSelector } from './pool-selection.ts'
 import { PoolAddressUsageTracker } from './pool-usage.ts'
 import { ReservationIndex } from './reservation-index.ts'
 import { ServiceAddressIndex } from './service-address-index.ts'
@@ -47,8 +48,9 @@ export class AllocationTable {
   /** Names of the pools whose first free addresses are being probed. No address is chosen from them in the meantime. */
   probingPools: ReadonlySet<string> = new Set()
   #index = new PoolIndex([])
+  #selector: PoolSelector | null = null
   #usages: ReadonlyMap<string, DualStackUsage> = new Map()
-  #entries = new Map<string, AllocationEntry>()
+  readonly #entries = new Map<string, AllocationEntry>()
   /**
    * Addresses in a Service status that have no allocation. Includes addresses outside all pools, because a later pool
    * may contain them.
@@ -76,24 +78,26 @@ export class AllocationTable {
   setPools(pools: readonly Pool[]): void {
     this.#pools = pools.toSorted((a, b) => (a.name < b.name ? -1 : 1))
     this.#index = new PoolIndex(pools)
-    this.#usages = new Map(
-      pools.map((pool) => [
-        pool.name,
-        { pool, ipv4: new PoolAddressUsageTracker(pool, 'ipv4'), ipv6: new PoolAddressUsageTracker(pool, 'ipv6') },
-      ]),
-    )
+    this.#selector = null
 
-    // The new usage trackers are empty. Enter the allocations again, and then the unmanaged, excluded and reserved
+    // A pool whose addresses are unchanged keeps its usage trackers, and with them its allocations.
+    const before = this.#usages
+    this.#usages = new Map(pools.map((pool) => [pool.name, updateUsages(pool, before.get(pool.name))]))
+    const isKept = (pool: string) => this.#usages.get(pool)?.ipv4 === before.get(pool)?.ipv4
+
+    // The new trackers are empty. Enter the other allocations again, and then the unmanaged, excluded and reserved
     // addresses.
-    const before = this.#entries
-    this.#entries = new Map()
-    for (const [service, { ips, allocation, sharing }] of before) {
+    for (const [service, { ips, allocation, sharing }] of this.#entries) {
+      if (isKept(allocation.pool)) continue
+
       const pool = this.#index.findAll(ips)
-      if (!pool || (pool.avoidBuggyIps && ips.some(isBuggyIp))) continue
-      this.#addEntry(service, { ips, sharing, allocation: { pool: pool.name, ips: allocation.ips } })
+      if (!pool || (pool.avoidBuggyIps && ips.some(isBuggyIp))) this.#entries.delete(service)
+      else this.#addEntry(service, { ips, sharing, allocation: { pool: pool.name, ips: allocation.ips } })
     }
 
-    for (const { usage, bits } of this.#locate(this.#unmanaged.listAddresses())) usage.addUnmanaged(bits)
+    for (const { pool, usage, bits } of this.#locate(this.#unmanaged.listAddresses())) {
+      if (!isKept(pool)) usage.addUnmanaged(bits)
+    }
     for (const address of this.#excluded.keys()) this.#refreshAddressState(address)
     this.reservations.refreshAll()
   }
@@ -154,6 +158,12 @@ export class AllocationTable {
   /** The active pools, sorted by name. */
   get pools(): readonly Pool[] {
     return this.#pools
+  }
+
+  /** The index of the active pools by their serviceAllocation. */
+  get selector(): PoolSelector {
+    this.#selector ??= new PoolSelector(this.#pools)
+    return this.#selector
   }
 
   pool(name: string): Pool | undefined {
@@ -394,6 +404,14 @@ export class AllocationTable {
     for (const { family, bits } of ips) usages[family].remove(bits, service, sharing)
     this.#entries.delete(service)
   }
+}
+
+/** Returns the usage trackers of a pool: those of its previous version if that had the same addresses, or empty ones. */
+function updateUsages(pool: Pool, previous: DualStackUsage | undefined): DualStackUsage {
+  if (previous?.pool.avoidBuggyIps === pool.avoidBuggyIps && isDeepStrictEqual(previous.pool.blocks, pool.blocks)) {
+    return { ...previous, pool }
+  }
+  return { pool, ipv4: new PoolAddressUsageTracker(pool, 'ipv4'), ipv6: new PoolAddressUsageTracker(pool, 'ipv6') }
 }
 
 function isSameAllocation({ allocation, ips, sharing }: AllocationEntry, candidate: CandidateAllocation): boolean {

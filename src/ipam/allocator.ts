@@ -176,15 +176,18 @@ export class Allocator<Entry extends AllocatorServiceEntry> {
   configure({ pools, pendingPools }: Pick<ConfigModel, 'pools' | 'pendingPools'>, error: string): boolean {
     const poolsChanged = !isDeepStrictEqual(pools, this.#pools)
     const staleConfig = pendingPools.length === 0 ? null : { pendingPools, error }
-    if (!poolsChanged && isDeepStrictEqual(staleConfig, this.#staleConfig)) return false
+    const isUnchanged = !poolsChanged && isDeepStrictEqual(staleConfig, this.#staleConfig)
 
+    // Equal values are stored too, so that the next call finds them identical and compares nothing.
+    this.#pools = pools
     this.#staleConfig = staleConfig
+    if (isUnchanged) return false
+
     // Some allocation errors refer to the stale configuration.
     this.table.staleConfig = staleConfig && { pending: new AllocationTable(pendingPools), error }
     this.#requeueAll()
 
     if (!poolsChanged) return false
-    this.#pools = pools
     this.table.setPools(pools)
     this.retention.onPoolsChanged()
     this.reservations.onPoolsChanged()

@@ -6,7 +6,6 @@
  */
 
 import { describeExceededFieldLimit, findTruncatedField } from '../lib/cached-field-size-limits.ts'
-import type { Pool } from '../model/pool/pool.ts'
 import { findCiliumSharing } from '../model/service/compatibility.ts'
 import type { Service } from '../model/service/service.ts'
 import type { AllocationError } from './allocation-error.ts'
@@ -31,8 +30,11 @@ export function checkOversizedService(service: Service): AllocationError | null 
  * Returns the objectTooLarge error if a pool selects Namespaces by label and the labels of the Service's Namespace
  * exceed their limit. Returns null otherwise.
  */
-export function checkNamespaceLabelsSize(pools: readonly Pool[], { namespace }: Service): AllocationError | null {
-  if (!pools.some(({ allocation }) => allocation?.unknownNamespaces?.has(namespace))) return null
+export function checkNamespaceLabelsSize(
+  unknownNamespaces: ReadonlySet<string>,
+  { namespace }: Service,
+): AllocationError | null {
+  if (!unknownNamespaces.has(namespace)) return null
   const message = `In Namespace ${namespace}, ${describeExceededFieldLimit('metadata.labels')}, so it is unknown which pools select it. Remove labels from the Namespace.`
   return { code: 'objectTooLarge', message }
 }

@@ -11,7 +11,7 @@ import type { AllocationRequest } from './allocation-request-types.ts'
 import type { AllocationTable, CandidateAllocation } from './allocation-table.ts'
 import { describeExcludedAddress, isServiceThePeerOrNameServer, isWithheld } from './infrastructure-addresses.ts'
 import { listFamilies } from './ip-family.ts'
-import { listAutoAssignPoolGroups } from './pool-selection.ts'
+import { isAutoAssignable } from './pool-selection.ts'
 import { parseReservationIps } from './reservation-policy.ts'
 import { createErrorEvent, type ServiceEvent } from './validate-existing-addresses.ts'
 
@@ -135,9 +135,8 @@ function validatePreviousAddress(table: AllocationTable, request: AllocationRequ
   }
 
   const pool = table.findPool(ip)
-  const isAutoAssignable = pool && listAutoAssignPoolGroups([pool], service).flat().length > 0
   const requestsPool = request.pool !== ''
-  const mayUsePool = isRetained || requestsPool || isAutoAssignable
+  const mayUsePool = isRetained || requestsPool || (pool !== undefined && isAutoAssignable(pool, service))
   if (!mayUsePool) {
     return createAllocateFailure(createAutoAssignOffError(pool ? [pool.name] : []))
   }

@@ -21,6 +21,15 @@ export class TimeSlicer {
     return new Promise((resolve) => this.#waiters.push(resolve))
   }
 
+  /** Runs a computation that may be interrupted at each `yield`, and resolves with its result. */
+  async run<T>(steps: Generator<void, T>): Promise<T> {
+    for (;;) {
+      const step = steps.next()
+      if (step.done) return step.value
+      if (this.isExhausted) await this.waitForNextSlice()
+    }
+  }
+
   /**
    * Starts a time slice that stays active until the next event loop iteration. If tasks are waiting by then, the first
    * of them resumes in a new slice.

@@ -7,6 +7,17 @@ import type { ConfigModel } from '../model/config/config-model.ts'
 import { doesPoolOverlapNetwork, type Pool } from '../model/pool/pool.ts'
 import { type Link, listAttachedNetworks } from '../net/links.ts'
 import type { NeighborProtocol } from '../net/neighbor-fast-path.ts'
+import type { Cidr } from '../net/prefix.ts'
+
+/** Cache for `listLinkNetworks`, which is called for each pair of a pool and a link. */
+const NETWORKS_CACHE = new WeakMap<Link, readonly Cidr[]>()
+
+/** Returns the networks to which one link is attached. */
+export function listLinkNetworks(link: Link): readonly Cidr[] {
+  const networks = NETWORKS_CACHE.get(link) ?? listAttachedNetworks([link])
+  NETWORKS_CACHE.set(link, networks)
+  return networks
+}
 
 /** Returns the neighbor protocols that a pool's addresses need: ARP for IPv4, and NDP for IPv6. */
 export function listPoolNeighborProtocols({ blocks }: Pool): readonly NeighborProtocol[] {
@@ -25,7 +36,7 @@ export function listPoolLinks(
   const isPoolLink = (link: Link, { interfaces }: L2Advertisement) =>
     interfaces.length > 0
       ? interfaces.includes(link.name)
-      : listAttachedNetworks([link]).some((network) => doesPoolOverlapNetwork(pool, network))
+      : listLinkNetworks(link).some((network) => doesPoolOverlapNetwork(pool, network))
   return links.filter((link) => ads.some((ad) => isPoolLink(link, ad)))
 }
 

@@ -7,6 +7,7 @@ import type { AllocationErrorCode } from '../../ipam/allocation-error.ts'
 import type { PoolCounters } from '../../ipam/allocation-table.ts'
 import { compareStrings } from '../../lib/compare.ts'
 import type { Problem } from '../../lib/config-problem.ts'
+import { runToCompletion } from '../../lib/steps.ts'
 import type { ManifestObjects } from '../../manifests/merge-objects.ts'
 import type { StaleConfigPart } from '../../model/config/config-error-scope.ts'
 import {
@@ -97,7 +98,7 @@ export function simulate(steps: readonly SimulationStep[], settings: SimulationS
     // As in a cluster, a part of the configuration that has errors keeps its last good version from an earlier step.
     configErrors = listConfigErrors(cluster)
     const configInput = { objects: listClusterObjects(cluster), unparsable: listInvalidObjects(cluster, configErrors) }
-    activeConfig = mergeWithLastGoodConfig(configInput, activeConfig.lastGood, settings)
+    activeConfig = runToCompletion(mergeWithLastGoodConfig(configInput, activeConfig.lastGood, settings))
     const { model } = activeConfig
     const blockingError = formatStaleConfigCause('pools', [...configErrors, ...activeConfig.problems])
 

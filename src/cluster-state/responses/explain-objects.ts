@@ -25,7 +25,7 @@ import {
 } from '../../diagnostics/status-response.ts'
 import { parseAllocationRequest } from '../../ipam/allocation-request.ts'
 import { describeExcludedAddress, type ExcludedAddress } from '../../ipam/infrastructure-addresses.ts'
-import { listAutoAssignPoolGroups } from '../../ipam/pool-selection.ts'
+import { isAutoAssignable } from '../../ipam/pool-selection.ts'
 import { getStatusAddresses } from '../../ipam/service-address-index.ts'
 import { formatPluralizedCount } from '../../lib/plural.ts'
 import { capitalize } from '../../lib/sentences.ts'
@@ -356,6 +356,5 @@ function isWaitingForPool(
   // pool that has `autoAssign: false`.
   if (code === 'autoAssignOff') return !pool.autoAssign
 
-  const eligiblePools = listAutoAssignPoolGroups([pool], service).flat()
-  return eligiblePools.length > 0
+  return isAutoAssignable(pool, service)
 }

@@ -8,7 +8,7 @@ import { compareStrings } from '../../lib/compare.ts'
 import { formatFieldPath, type Problem } from '../../lib/config-problem.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
 import { parseLabelSelectors } from '../../model/config/parse-selector.ts'
-import { selectNodes } from '../../model/config/resolve-selectors.ts'
+import { LabelIndex } from '../../model/label-index.ts'
 import { matchesSelector, type Selector } from '../../model/label-selector.ts'
 import { formatDidYouMeanHint, formatList, getNames } from '../../model/message-format.ts'
 import type { Node } from '../../model/node/node.ts'
@@ -34,6 +34,7 @@ export function* lintNodeSelectors(
   if (nodes.size === 0 || context.invalidKinds.has('Node')) return
 
   const labels = collectLabelValues(nodes)
+  const index = new LabelIndex(nodes.values())
   for (const kind of ['L2Advertisement', 'BGPAdvertisement', 'BGPPeer']) {
     for (const object of listMetallbObjects(context, kind)) {
       const found = [...findUnknownLabels(object, labels)]
@@ -41,7 +42,7 @@ export function* lintNodeSelectors(
       // An unknown label already explains why the selectors do not work.
       if (found.length > 0) continue
 
-      yield* warnEmptySelection(object, nodes)
+      yield* warnEmptySelection(object, index)
       yield* warnIneffectiveExclusions(object, nodes)
     }
   }
@@ -109,10 +110,10 @@ function checkLabelExists(key: string, wanted: readonly string[] | 'any', labels
   return `No Node has the label ${key} with any of the values ${formatList(wanted)}, so this selector matches nothing. Use one of the available values: ${formatList([...existing])}.`
 }
 
-function* warnEmptySelection(object: KubeObject, nodes: ReadonlyMap<string, Node>): Generator<Problem> {
-  if (!getSpec(object).nodeSelectors?.length || selectNodes(parseNodeSelectors(object), nodes).size > 0) return
+function* warnEmptySelection(object: KubeObject, nodes: LabelIndex<Node>): Generator<Problem> {
+  if (!getSpec(object).nodeSelectors?.length || nodes.select(parseNodeSelectors(object)).size > 0) return
 
-  const message = `No Node matches any of these selectors, so this ${object.kind} has no effect. Change the selectors to match one of the available Nodes: ${formatList([...nodes.keys()])}.`
+  const message = `No Node matches any of these selectors, so this ${object.kind} has no effect. Change the selectors to match one of the available Nodes: ${formatList(nodes.names)}.`
   yield buildLintWarning(object, { field: 'spec.nodeSelectors', code: 'selectsNoNode', message })
 }
 

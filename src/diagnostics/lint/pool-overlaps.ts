@@ -71,7 +71,7 @@ export function* lintPoolOverlaps(
 /** Parses a pool without regard to other objects, and discards its problems. */
 function parsePoolAlone(object: KubeObject): Pool {
   const reporter = new ProblemCollector('').forObject(toObjectRef(object))
-  return parsePool(object, new Map(), reporter).pool
+  return parsePool(object, reporter).pool
 }
 
 /**

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+import { hash } from 'node:crypto'
+import { mapInSteps } from '../../lib/steps.ts'
 import type { Selector } from '../label-selector.ts'
 import type { Pool } from '../pool/pool.ts'
 
@@ -53,7 +55,7 @@ type ByPool<A> = ReadonlyMap<string, readonly A[]>
 /** Groups BGPAdvertisements by pool name. An advertisement that selects a pool several times is listed once. */
 export function groupBgpAdvertisementsByPool(
   attachments: readonly AdvertisementWithPools<BgpAdvertisement>[],
-): ByPool<BgpAdvertisement> {
+): Generator<void, ByPool<BgpAdvertisement>> {
   return groupByPool(attachments, ({ name }) => name)
 }
 
@@ -61,19 +63,25 @@ export function groupBgpAdvertisementsByPool(
  * Groups L2Advertisements by pool name, deduplicating equivalent advertisements. Advertisements with preferred nodes
  * are never deduplicated, because their scores add up.
  */
-export function groupL2AdvertisementsByPool(
+export function* groupL2AdvertisementsByPool(
   attachments: readonly AdvertisementWithPools<L2Advertisement>[],
-): ByPool<L2Advertisement> {
-  return groupByPool(attachments, (advertisement) =>
-    advertisement.scores.size > 0 ? advertisement.name : getEquivalenceKey(advertisement),
+): Generator<void, ByPool<L2Advertisement>> {
+  // Many advertisements share one large set of nodes, which a digest represents in their keys.
+  const nodeSets = new Set(attachments.map(({ advertisement }) => advertisement.nodes))
+  const digests = new Map(yield* mapInSteps(nodeSets, (nodes) => [nodes, hash('sha256', [...nodes].join())] as const))
+
+  return yield* groupByPool(attachments, (advertisement) =>
+    advertisement.scores.size > 0
+      ? advertisement.name
+      : getEquivalenceKey(advertisement, digests.get(advertisement.nodes)),
   )
 }
 
 /** Groups advertisements by pool name. Of a pool's advertisements that have the same key, only the first is kept. */
-function groupByPool<A>(
+function* groupByPool<A>(
   attachments: readonly AdvertisementWithPools<A>[],
   getKey: (advertisement: A) => string,
-): ByPool<A> {
+): Generator<void, ByPool<A>> {
   const byPoolAndKey = new Map<string, Map<string, A>>()
   for (const { advertisement, pools } of attachments) {
     const key = getKey(advertisement)
@@ -82,6 +90,7 @@ function groupByPool<A>(
       if (!byKey.has(key)) byKey.set(key, advertisement)
       byPoolAndKey.set(pool.name, byKey)
     }
+    yield
   }
 
   const byPool = new Map<string, readonly A[]>()
@@ -93,8 +102,11 @@ function groupByPool<A>(
  * Returns a key that is equal for L2Advertisements with the same effect. The key is JSON, so it never collides with an
  * object name.
  */
-function getEquivalenceKey({ nodes, unresolvedSelectors, interfaces, serviceSelectors }: L2Advertisement): string {
-  const nodesKey = unresolvedSelectors ?? [...nodes].toSorted()
+function getEquivalenceKey(
+  { unresolvedSelectors, interfaces, serviceSelectors }: L2Advertisement,
+  nodesDigest = '',
+): string {
+  const nodesKey = unresolvedSelectors ?? nodesDigest
   const interfacesKey = [...new Set(interfaces)].toSorted()
   const servicesKey = serviceSelectors.map((selector) => JSON.stringify(selector)).toSorted()
   return JSON.stringify([nodesKey, interfacesKey, servicesKey])

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The BGP peers and nodes against which BGPAdvertisements are checked for incompatible settings. */
 import { pluralize } from '../../lib/plural.ts'
-import type { IpFamily } from '../../net/ip.ts'
+import { ADDRESS_BITS, type IpFamily } from '../../net/ip.ts'
 import { findWidestPrefixLength, type IpRange } from '../../net/prefix.ts'
 import type { ProblemCollector, ProblemReporter } from '../config/problem-collector.ts'
 import { formatNamedList, quoteUserString } from '../message-format.ts'
@@ -21,24 +21,28 @@ type Context = Readonly<{
  * Reports BGPAdvertisements whose asPrepend, localPref or IPv6 pools are incompatible with the peers that they apply
  * to.
  */
-export function reportAdvertisementPeerConflicts(
+export function* reportAdvertisementPeerConflicts(
   attachments: readonly AdvertisementWithPools<BgpAdvertisement>[],
-  context: Context,
-): void {
+  { peers, nodes, report }: Context,
+): Generator<void> {
+  const peersByName = new Map(peers.map((peer) => [peer.name, peer]))
+  const hasEchoPeer = peers.some(({ bfd }) => bfd?.echoMode)
+
   for (const { advertisement, pools } of attachments) {
-    const reporter = context.report.forName('BGPAdvertisement', advertisement.name)
+    const reporter = report.forName('BGPAdvertisement', advertisement.name)
+    const namedPeers = [...advertisement.peers].toSorted().flatMap((name) => peersByName.get(name) ?? [])
+    const selectedPeers = advertisement.peers.size === 0 ? peers : namedPeers
 
-    const selectedPeers = context.peers.filter(
-      ({ name }) => advertisement.peers.size === 0 || advertisement.peers.has(name),
-    )
-
-    const peersOnNodes = selectedPeers.filter((peer) => haveCommonNode(peer, advertisement, context.nodes))
-    checkPrepend(advertisement, { peers: peersOnNodes, nodes: context.nodes }, reporter)
-    checkLocalPref(advertisement, peersOnNodes, reporter)
+    if (advertisement.asPrepend || advertisement.localPref !== null) {
+      const peersOnNodes = selectedPeers.filter((peer) => haveCommonNode(peer, advertisement, nodes))
+      checkPrepend(advertisement, { peers: peersOnNodes, nodes }, reporter)
+      checkLocalPref(advertisement, peersOnNodes, reporter)
+    }
 
     // Like MetalLB, this check ignores whether the peer and the advertisement share a node.
-    const echoPeers = selectedPeers.filter(({ bfd }) => bfd?.echoMode)
+    const echoPeers = hasEchoPeer ? selectedPeers.filter(({ bfd }) => bfd?.echoMode) : []
     checkEcho(pools, echoPeers, reporter)
+    yield
   }
 }
 
@@ -100,15 +104,17 @@ const MAX_REPORTED_POOLS = 4
  * addresses. For an address range, it is sufficient that one of its prefixes is as wide as the aggregate, as in
  * MetalLB.
  */
-export function reportOversizedAggregates(
+export function* reportOversizedAggregates(
   attachments: readonly AdvertisementWithPools<BgpAdvertisement>[],
   report: ProblemCollector,
-): void {
+): Generator<void> {
   for (const { advertisement, pools } of attachments) {
     const reporter = report.forName('BGPAdvertisement', advertisement.name)
     for (const family of ['ipv4', 'ipv6'] as const) {
       const field = AGGREGATION_FIELDS[family]
       const length = advertisement[field]
+      if (length >= ADDRESS_BITS[family]) continue
+
       const errors = pools.flatMap((pool) => {
         const uncovered = removeCoveredBlocks(pool, pools, length)
         return checkAggregationLength(length, family, uncovered) ?? []
@@ -118,6 +124,7 @@ export function reportOversizedAggregates(
         reporter.error('aggregationExceedsPool', `spec.${field}`, error)
       }
     }
+    yield
   }
 }
 

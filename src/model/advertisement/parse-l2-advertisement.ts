@@ -3,7 +3,8 @@ import type { KubeObject } from '../../lib/kube-object.ts'
 import { parseLabelSelector, parseLabelSelectors } from '../config/parse-selector.ts'
 import type { ProblemReporter } from '../config/problem-collector.ts'
 import { selectPools } from '../config/resolve-selectors.ts'
-import { matchesSelector, type Selector } from '../label-selector.ts'
+import type { LabelIndex } from '../label-index.ts'
+import type { Selector } from '../label-selector.ts'
 import type { Node } from '../node/node.ts'
 import { resolveNodeSelection } from '../node/node-overlap.ts'
 import type { Pool } from '../pool/pool.ts'
@@ -11,7 +12,7 @@ import type { L2AdvertisementSpec } from '../resources.generated.ts'
 import type { AdvertisementWithPools, L2Advertisement } from './advertisement.ts'
 
 /** The pools and Nodes against which an advertisement's selectors are resolved. */
-export type AdvertisementContext = Readonly<{ pools: readonly Pool[]; nodes: ReadonlyMap<string, Node> }>
+export type AdvertisementContext = Readonly<{ pools: LabelIndex<Pool>; nodes: LabelIndex<Node> }>
 
 type Preference = Readonly<{ weight: number; selector: Selector }>
 
@@ -43,16 +44,13 @@ export function parseL2Advertisement(
 function scoreNodes(
   preferences: readonly Preference[],
   eligible: ReadonlySet<string>,
-  nodes: ReadonlyMap<string, Node>,
+  nodes: LabelIndex<Node>,
 ): ReadonlyMap<string, number> {
   const scores = new Map<string, number>()
-  if (preferences.length === 0) return scores
-
-  for (const name of eligible) {
-    const labels = nodes.get(name)?.labels ?? {}
-    const matching = preferences.filter(({ selector }) => matchesSelector(selector, labels))
-    const sum = matching.reduce((total, { weight }) => total + weight, 0)
-    if (sum > 0) scores.set(name, sum)
+  for (const { weight, selector } of preferences) {
+    for (const name of nodes.select([selector]).intersection(eligible)) {
+      scores.set(name, (scores.get(name) ?? 0) + weight)
+    }
   }
 
   return scores

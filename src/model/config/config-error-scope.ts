@@ -6,11 +6,11 @@
 
 import type { Problem } from '../../lib/config-problem.ts'
 import { getObjectKey, getObjectRefKey, type KubeObject, toObjectRef } from '../../lib/kube-object.ts'
+import type { LabelIndex } from '../label-index.ts'
 import type { Node } from '../node/node.ts'
 import type { BGPPeerSpec } from '../resources.generated.ts'
 import { parseLabelSelectors } from './parse-selector.ts'
 import { ProblemCollector } from './problem-collector.ts'
-import { selectNodes } from './resolve-selectors.ts'
 
 /** Parts of the configuration that can fall back to their last known good state independently. */
 export const CONFIG_FALLBACK_PARTS = ['pools', 'layer2', 'bgp'] as const
@@ -60,13 +60,10 @@ export function findInvalidObjects(
  * Returns the names of the nodes that an object's nodeSelectors match, or all nodes if the selectors are missing or
  * invalid.
  */
-export function getNodesMatchingObjectSelectors(
-  object: KubeObject,
-  nodes: ReadonlyMap<string, Node>,
-): ReadonlySet<string> {
+export function getNodesMatchingObjectSelectors(object: KubeObject, nodes: LabelIndex<Node>): ReadonlySet<string> {
   const problems = new ProblemCollector(object.metadata.namespace)
   const { nodeSelectors }: Partial<BGPPeerSpec> = object.spec ?? {}
   const selectors = parseLabelSelectors(nodeSelectors, 'spec.nodeSelectors', problems.forObject(toObjectRef(object)))
 
-  return problems.list().length === 0 ? selectNodes(selectors, nodes) : new Set(nodes.keys())
+  return nodes.select(problems.list().length === 0 ? selectors : [])
 }

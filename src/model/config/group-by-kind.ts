@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 import type { KubeObject } from '../../lib/kube-object.ts'
+import { mapInSteps } from '../../lib/steps.ts'
 import { isApprovedAddressesConfigMap } from '../pool/other-class-address-allowlist.ts'
 import type { ProblemCollector } from './problem-collector.ts'
 
@@ -28,12 +29,13 @@ export type ObjectsByKind = Readonly<{
  * Indexes configuration objects by kind and name. metallb.io objects outside `namespace` are reported as errors and
  * omitted.
  */
-export function groupObjectsByKind(
+export function* groupObjectsByKind(
   objects: Iterable<KubeObject>,
   { namespace, report }: { namespace: string; report: ProblemCollector },
-): ObjectsByKind {
+): Generator<void, ObjectsByKind> {
   const kinds = new Map<string, Map<string, KubeObject>>()
   for (const object of objects) {
+    yield
     if (!isConfigObject(object, namespace)) continue
     const { kind, metadata } = object
     if (CONFIGURATION_KINDS.has(kind) && metadata.namespace !== namespace) {
@@ -46,7 +48,9 @@ export function groupObjectsByKind(
     else kinds.set(kind, new Map([[metadata.name, object]]))
   }
 
-  const sorted = new Map([...kinds].map(([kind, byName]) => [kind, [...byName.values()].toSorted(compareByName)]))
+  const sorted = new Map(
+    yield* mapInSteps(kinds, ([kind, byName]) => [kind, [...byName.values()].toSorted(compareByName)] as const),
+  )
   return {
     list: (kind) => sorted.get(kind) ?? [],
     get: (kind, name) => kinds.get(kind)?.get(name),

@@ -14,6 +14,7 @@ import {
 } from '../../../test/framework/builders/model/kube-objects.ts'
 import { ReadCounter } from '../../../test/framework/builders/model/read-counter.ts'
 import { buildLintWarnings } from '../../admission/lint-warnings.ts'
+import { compareStrings } from '../../lib/compare.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
 import { loadConfig } from './load-config.ts'
 
@@ -27,7 +28,12 @@ const selectTenantBy =
     const { labels, selector } = describe(tenant)
     return [
       buildNamespaceObject(tenant, labels),
-      buildPoolObject(tenant, [`10.0.${index}.0/24`], { serviceAllocation: { namespaceSelectors: [selector] } }, labels),
+      buildPoolObject(
+        tenant,
+        [`10.0.${index}.0/24`],
+        { serviceAllocation: { namespaceSelectors: [selector] } },
+        labels,
+      ),
       buildL2Advertisement(tenant, { ipAddressPoolSelectors: [selector] }),
       buildBgpAdvertisement(tenant, { ipAddressPoolSelectors: [selector], localPref: 100 + index }),
     ]
@@ -84,7 +90,9 @@ const JOBS: Readonly<{ unit: string; run(objects: readonly KubeObject[]): unknow
 function countReads(build: Shape, size: number, run: (objects: readonly KubeObject[]) => unknown): number {
   const counter = new ReadCounter()
   const objects = Array.from({ length: size }, (_, index) => build(index)).flat()
-  const counted = objects.map(({ metadata, ...sections }) =>
+  // An API server lists objects by name. Sorting them would add a logarithmic factor.
+  const sorted = objects.toSorted((a, b) => compareStrings(a.metadata.name, b.metadata.name))
+  const counted = sorted.map(({ metadata, ...sections }) =>
     counter.wrap({ ...sections, metadata: { ...metadata, labels: counter.wrap(metadata.labels) } }),
   )
 

@@ -8,9 +8,11 @@
  * for those that only protect FRR: there is a single BGP engine, and it supports several ASNs and router IDs per node.
  */
 
+import { isDeepStrictEqual } from 'node:util'
 import { findTruncatedField } from '../../lib/cached-field-size-limits.ts'
 import type { Problem } from '../../lib/config-problem.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
+import { mapInSteps, runToCompletion } from '../../lib/steps.ts'
 import { getNestedField } from '../../lib/unstructured.ts'
 import { doRangesOverlap, type IpRange } from '../../net/prefix.ts'
 import {
@@ -28,6 +30,7 @@ import { reportLocalPrefConflicts } from '../advertisement/local-pref-conflicts.
 import { parseBgpAdvertisement } from '../advertisement/parse-bgp-advertisement.ts'
 import { parseCommunityAliases } from '../advertisement/parse-community.ts'
 import { parseL2Advertisement } from '../advertisement/parse-l2-advertisement.ts'
+import { LabelIndex } from '../label-index.ts'
 import type { Labels } from '../label-selector.ts'
 import { formatList, quoteUserString } from '../message-format.ts'
 import { isNodeExcluded, type Node, parseNode } from '../node/node.ts'
@@ -35,7 +38,8 @@ import { assumeAllNodes, type NodeSelection } from '../node/node-overlap.ts'
 import { parseBfdProfile } from '../peer/bfd-profile.ts'
 import { parseBgpPeer } from '../peer/parse-peer.ts'
 import { reportBfdConflicts, reportPeerConflicts } from '../peer/peer-conflicts.ts'
-import { type ParsedPool, parsePool } from '../pool/parse-pool.ts'
+import { type Namespaces, type ParsedPool, parsePool } from '../pool/parse-pool.ts'
+import type { Pool } from '../pool/pool.ts'
 import { reportGatewayConflicts } from '../pool/pool-gateways.ts'
 import { PoolIndex } from '../pool/pool-index.ts'
 import { applyPeerReplacements, applyPoolReplacements } from './apply-replaces-annotation.ts'
@@ -61,39 +65,52 @@ export type LoadedConfig = Readonly<{
  * Options for loading a configuration: MetalLB's namespace, and whether speakers accept incoming BGP connections
  * (`listens`, absent if unknown).
  */
-export type LoadConfigOptions = Readonly<{ namespace: string; listens?: boolean; admission?: AdmissionContext }>
+export type LoadConfigOptions = Readonly<{
+  namespace: string
+  listens?: boolean
+  admission?: AdmissionContext
+  /** The pools of an earlier model. An unchanged pool keeps its identity, so that its users need not compare it. */
+  previousPools?: readonly Pool[] | undefined
+}>
 
 /**
  * Parses and validates Kubernetes objects into a configuration model. `objects` may be of any kind and in any order,
  * but each object must occur once, and metallb.io objects must be valid against their schema. Problems are sorted by
  * object.
  */
-export function loadConfig(
+export function loadConfig(objects: Iterable<KubeObject>, options: LoadConfigOptions): LoadedConfig {
+  return runToCompletion(loadConfigInSteps(objects, options))
+}
+
+/** Does the work of `loadConfig`, and yields wherever it may be interrupted. */
+export function* loadConfigInSteps(
   objects: Iterable<KubeObject>,
-  { namespace, listens = true, admission }: LoadConfigOptions,
-): LoadedConfig {
+  { namespace, listens = true, admission, previousPools = [] }: LoadConfigOptions,
+): Generator<void, LoadedConfig> {
   const report = new ProblemCollector(namespace)
-  const index = groupObjectsByKind(objects, { namespace, report })
-  const parseAll = <T>(kind: string, parse: (object: KubeObject, reporter: ProblemReporter) => T): readonly T[] =>
-    index.list(kind).map((object) => parse(object, report.forName(kind, object.metadata.name)))
+  const index = yield* groupObjectsByKind(objects, { namespace, report })
+  const parseAll = <T>(kind: string, parse: (object: KubeObject, reporter: ProblemReporter) => T) =>
+    mapInSteps(index.list(kind), (object) => parse(object, report.forName(kind, object.metadata.name)))
 
   rejectBgpExtras(index, report)
-  const nodes = new Map(index.list('Node').map((object) => [object.metadata.name, parseNode(object)]))
+  const nodeIndex = new LabelIndex(yield* parseAll('Node', parseNode))
+  const nodes = nodeIndex.byName
   reportExcludeLabels(nodes, report)
 
-  const namespaces = new Map(
-    index.list('Namespace').map((object) => [object.metadata.name, getUntruncatedLabels(object)]),
-  )
+  const namespaces = indexNamespaces(index.list('Namespace'))
   const profiles = new Map(index.list('BFDProfile').map((object) => [object.metadata.name, parseBfdProfile(object)]))
+  yield
 
   // Where one pool replaces another (metallb.io/replaces), both list the same addresses. Advertisements are checked
-  // against the pools as they are written, whereas in `poolsInUse` each address belongs only to the newer pool.
-  const parsedPools = parseAll('IPAddressPool', (object, reporter) => parsePool(object, namespaces, reporter))
+  // against the pools as they are written (`full`), whereas in `poolsInUse` each address belongs only to the newer pool.
+  const parsedPools = yield* parseAll('IPAddressPool', (object, reporter) => parsePool(object, reporter, namespaces))
   const poolReplacements = new ReplacementGraph(index.list('IPAddressPool'), report, admission)
-  const { full: pools, inUse: poolsInUse } = applyPoolReplacements(
+  yield
+  const { full, inUse } = applyPoolReplacements(
     parsedPools.map(({ pool }) => pool),
     poolReplacements,
   )
+  const poolsInUse = yield* reuseUnchangedPools(inUse, previousPools)
 
   // The admission webhook first validates without Nodes, and lists the Nodes only if that pass finds an error. The
   // first pass therefore assumes that any two objects share a node, so that every possible conflict counts as an error.
@@ -101,38 +118,68 @@ export function loadConfig(
     admission ? assumeAllNodes(object) : object
 
   const findSecret = (name: string) => index.get('Secret', name)
-  const parsedPeers = parseAll('BGPPeer', (object, reporter) => {
-    return parseBgpPeer(object, { nodes, profiles, findSecret, listens }, reporter)
-  }).flatMap((peer) => (peer ? assumeAllNodesInWebhook(peer) : []))
+  const peersOrNull = yield* parseAll('BGPPeer', (object, reporter) => {
+    return parseBgpPeer(object, { nodes: nodeIndex, profiles, findSecret, listens }, reporter)
+  })
+  const parsedPeers = peersOrNull.flatMap((peer) => (peer ? assumeAllNodesInWebhook(peer) : []))
   const peerReplacements = new ReplacementGraph(index.list('BGPPeer'), report, admission)
   const peers = applyPeerReplacements(parsedPeers, peerReplacements, nodes)
 
   const aliases = parseCommunityAliases(index.list('Community'), report)
-  const peerNames = new Set(index.list('BGPPeer').map(({ metadata }) => metadata.name))
-  const l2 = parseAll('L2Advertisement', (object, reporter) => parseL2Advertisement(object, { pools, nodes }, reporter))
-  const bgp = parseAll('BGPAdvertisement', (object, reporter) => {
-    const parsed = parseBgpAdvertisement(object, { pools, nodes, aliases, peers, peerNames }, reporter)
+  const context = {
+    pools: new LabelIndex(full),
+    nodes: nodeIndex,
+    aliases,
+    aliasNames: [...aliases.keys()].toSorted(),
+    peers: new Map(peers.map((peer) => [peer.name, peer])),
+    peerNames: new LabelIndex(index.list('BGPPeer').map(({ metadata }) => metadata)),
+  }
+  yield
+
+  const l2 = yield* parseAll('L2Advertisement', (object, reporter) => parseL2Advertisement(object, context, reporter))
+  const bgp = yield* parseAll('BGPAdvertisement', (object, reporter) => {
+    const parsed = parseBgpAdvertisement(object, context, reporter)
     return { ...parsed, advertisement: assumeAllNodesInWebhook(parsed.advertisement) }
   })
 
   // Check the objects against each other.
   const poolIndex = new PoolIndex(poolsInUse)
-  reportOverlaps(parsedPools, poolReplacements, report)
+  yield
+  yield* reportOverlaps(parsedPools, poolReplacements, report)
   reportGatewayConflicts(parsedPools, poolIndex, report)
-  reportPeerConflicts(parsedPeers, { nodes, replacements: peerReplacements, report })
-  reportBfdConflicts(peers, nodes, report)
-  reportOversizedAggregates(bgp, report)
-  reportLocalPrefConflicts(bgp, nodes, report)
-  reportAdvertisementPeerConflicts(bgp, { peers, nodes, report })
+  yield* reportPeerConflicts(parsedPeers, { nodes, replacements: peerReplacements, report })
+  yield* reportBfdConflicts(peers, nodes, report)
+  yield* reportOversizedAggregates(bgp, report)
+  yield* reportLocalPrefConflicts(bgp, nodes, report)
+  yield* reportAdvertisementPeerConflicts(bgp, { peers, nodes, report })
 
-  const l2ByPool = groupL2AdvertisementsByPool(l2)
-  const bgpByPool = groupBgpAdvertisementsByPool(bgp)
+  const l2ByPool = yield* groupL2AdvertisementsByPool(l2)
+  const bgpByPool = yield* groupBgpAdvertisementsByPool(bgp)
   const model = { pools: poolsInUse, poolIndex, pendingPools: [], l2ByPool, bgpByPool, peers, nodes }
   return { model, l2, bgp, problems: report.list() }
 }
 
+function indexNamespaces(objects: readonly KubeObject[]): Namespaces {
+  const { known = [], unknown = [] } = Object.groupBy(objects, (object) =>
+    getUntruncatedLabels(object) ? 'known' : 'unknown',
+  )
+  return {
+    known: new LabelIndex(known.map(({ metadata }) => metadata)),
+    unknown: new Set(unknown.map(({ metadata }) => metadata.name)),
+  }
+}
+
+/** Returns the pools, in which each one that equals a previous pool is replaced by that pool. */
+function reuseUnchangedPools(pools: readonly Pool[], previousPools: readonly Pool[]): Generator<void, Pool[]> {
+  const previousByName = new Map(previousPools.map((pool) => [pool.name, pool]))
+  return mapInSteps(pools, (pool) => {
+    const previous = previousByName.get(pool.name)
+    return previous && isDeepStrictEqual(previous, pool) ? previous : pool
+  })
+}
+
 /** Returns the labels of an object, or null if they have been truncated. */
-function getUntruncatedLabels({ metadata }: KubeObject): Labels | null {
+export function getUntruncatedLabels({ metadata }: KubeObject): Labels | null {
   return findTruncatedField(metadata, 'metadata.labels') ? null : metadata.labels
 }
 
@@ -176,7 +223,11 @@ const MAX_REPORTED_OVERLAPS = 4
  * The entries are visited in order of their first address. An entry can then overlap only those visited entries whose
  * range has not ended yet. Keeping just the few that end last takes O(n log n), and still detects any overlap.
  */
-function reportOverlaps(pools: readonly ParsedPool[], replacements: ReplacementGraph, report: ProblemCollector): void {
+function* reportOverlaps(
+  pools: readonly ParsedPool[],
+  replacements: ReplacementGraph,
+  report: ProblemCollector,
+): Generator<void> {
   // A pool may overlap a pool that it replaces. `openEntries` keeps one extra entry for each replacing pool, so that
   // these permitted overlaps do not push out the entries that must be reported.
   const maxOpenEntries = MAX_REPORTED_OVERLAPS + replacements.size
@@ -197,6 +248,7 @@ function reportOverlaps(pools: readonly ParsedPool[], replacements: ReplacementG
 
     const lastEndingFirst = [...overlapping, entry].toSorted((a, b) => (a.range.last < b.range.last ? 1 : -1))
     openEntries = lastEndingFirst.slice(0, maxOpenEntries)
+    yield
   }
 
   const overlaps = [...earlierEntriesByLater].toSorted(([a], [b]) => a.order - b.order)

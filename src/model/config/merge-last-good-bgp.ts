@@ -9,11 +9,13 @@
  * the pools and Nodes with which it was valid.
  */
 import type { KubeObject } from '../../lib/kube-object.ts'
+import { mapInSteps } from '../../lib/steps.ts'
 import type { BgpAdvertisement } from '../advertisement/advertisement.ts'
+import { LabelIndex } from '../label-index.ts'
 import type { Node } from '../node/node.ts'
 import { findInvalidObjects, getNodesMatchingObjectSelectors, type StaleConfigPart } from './config-error-scope.ts'
 import type { ConfigModel } from './config-model.ts'
-import { type LoadConfigOptions, loadConfig } from './load-config.ts'
+import { type LoadConfigOptions, loadConfigInSteps } from './load-config.ts'
 
 /** Snapshot of the Kubernetes objects that determine the BGP configuration. */
 export type BgpConfigSnapshot = Readonly<{
@@ -55,18 +57,18 @@ type NodeNames = ReadonlySet<string>
  * Returns the BGP configuration in effect, taking for each node the newest snapshot that has no error for it. `current`
  * holds the current objects and `nodes` the current Nodes.
  */
-export function mergeLastGoodBgp(
+export function* mergeLastGoodBgp(
   current: BgpConfigSnapshot,
   { partiallyValid, lastValid }: BgpConfigHistory,
   { nodes, scope: options }: Readonly<{ nodes: ReadonlyMap<string, Node>; scope: LoadConfigOptions }>,
-): MergedBgpConfig {
-  const latest = evaluateSnapshot(current, current.clusterObjects, options)
+): Generator<void, MergedBgpConfig> {
+  const latest = yield* evaluateSnapshot(current, current.clusterObjects, options)
   if (latest.isValid) {
     return { config: latest.config, staleParts: [], history: { partiallyValid: [], lastValid: current } }
   }
 
   const allNodes: NodeNames = new Set(nodes.keys())
-  const configs = [restrictToNodes(latest.config, latest.errorFreeNodes)]
+  const configs = [yield* restrictToNodes(latest.config, latest.errorFreeNodes)]
   const staleNodes = allNodes.difference(latest.errorFreeNodes)
 
   // Go back through the history until each stale node has a configuration.
@@ -80,8 +82,8 @@ export function mergeLastGoodBgp(
     for (const clusterObjects of [current.clusterObjects, snapshot.clusterObjects]) {
       if (nodesWithoutConfig.size === 0) break
 
-      const { config, errorFreeNodes } = evaluateSnapshot(snapshot, clusterObjects, options)
-      configs.push(restrictToNodes(config, nodesWithoutConfig.intersection(errorFreeNodes)))
+      const { config, errorFreeNodes } = yield* evaluateSnapshot(snapshot, clusterObjects, options)
+      configs.push(yield* restrictToNodes(config, nodesWithoutConfig.intersection(errorFreeNodes)))
       nodesWithoutConfig = nodesWithoutConfig.difference(errorFreeNodes)
     }
 
@@ -115,29 +117,33 @@ type SnapshotEvaluation = Readonly<{ config: BgpConfig; errorFreeNodes: NodeName
  * Loads the BGP objects of a snapshot together with the pools, Nodes and Namespaces in `clusterObjects`. A node is free
  * of errors if no invalid object selects it.
  */
-function evaluateSnapshot(
+function* evaluateSnapshot(
   { objects, unparsable }: BgpConfigSnapshot,
   clusterObjects: readonly KubeObject[],
   options: LoadConfigOptions,
-): SnapshotEvaluation {
-  const { model, problems } = loadConfig([...clusterObjects, ...objects], options)
+): Generator<void, SnapshotEvaluation> {
+  const { model, problems } = yield* loadConfigInSteps([...clusterObjects, ...objects], options)
   const { peers, bgpByPool, nodes } = model
 
   const invalidObjects = [...unparsable, ...findInvalidObjects(problems, objects)]
-  const affectedNodes = invalidObjects.flatMap((object) => [...getNodesMatchingObjectSelectors(object, nodes)])
+  const nodeIndex = new LabelIndex(nodes.values())
+  const nodeSets = yield* mapInSteps(invalidObjects, (object) => getNodesMatchingObjectSelectors(object, nodeIndex))
+  const affectedNodes = [...new Set(nodeSets)].flatMap((names) => [...names])
   const errorFreeNodes = new Set(nodes.keys()).difference(new Set(affectedNodes))
   return { config: { peers, bgpByPool }, errorFreeNodes, isValid: invalidObjects.length === 0 }
 }
 
-function restrictToNodes({ peers, bgpByPool }: BgpConfig, nodes: NodeNames): BgpConfig {
-  return {
-    peers: filterByNodes(peers, nodes),
-    bgpByPool: new Map([...bgpByPool].map(([pool, ads]) => [pool, filterByNodes(ads, nodes)])),
+function* restrictToNodes({ peers, bgpByPool }: BgpConfig, nodes: NodeNames): Generator<void, BgpConfig> {
+  // Objects with equal selectors share one set of nodes, and go on sharing it.
+  const intersections = new Map<NodeNames, NodeNames>()
+  const restrict = <T extends Readonly<{ nodes: NodeNames }>>(item: T): readonly T[] => {
+    const remaining = intersections.get(item.nodes) ?? item.nodes.intersection(nodes)
+    intersections.set(item.nodes, remaining)
+    return remaining.size > 0 ? [{ ...item, nodes: remaining }] : []
   }
-}
 
-function filterByNodes<T extends Readonly<{ nodes: NodeNames }>>(all: readonly T[], nodes: NodeNames): readonly T[] {
-  return all.map((item) => ({ ...item, nodes: item.nodes.intersection(nodes) })).filter((item) => item.nodes.size > 0)
+  const entries = yield* mapInSteps(bgpByPool, ([pool, ads]) => [pool, ads.flatMap(restrict)] as const)
+  return { peers: peers.flatMap(restrict), bgpByPool: new Map(entries) }
 }
 
 /**

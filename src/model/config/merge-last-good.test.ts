@@ -14,6 +14,7 @@ import {
   NAMESPACE,
 } from '../../../test/framework/builders/model/kube-objects.ts'
 import { getObjectKey, type KubeObject } from '../../lib/kube-object.ts'
+import { runToCompletion } from '../../lib/steps.ts'
 import { formatIp } from '../../net/ip.ts'
 import { type ConfigWithLastGoodFallback, EMPTY_MERGED_CONFIG, mergeWithLastGoodConfig } from './merge-last-good.ts'
 
@@ -45,7 +46,7 @@ function applySteps(...steps: readonly Step[]): ConfigWithLastGoodFallback {
       else objects.set(getObjectKey(change), change)
     }
     const given = { objects: [...objects.values()], unparsable: [] }
-    merged = mergeWithLastGoodConfig(given, merged.lastGood, { namespace: NAMESPACE })
+    merged = runToCompletion(mergeWithLastGoodConfig(given, merged.lastGood, { namespace: NAMESPACE }))
   }
   return merged
 }

@@ -22,7 +22,7 @@ import {
   type StaleConfigPart,
 } from './config-error-scope.ts'
 import type { ConfigModel } from './config-model.ts'
-import { type LoadConfigOptions, loadConfig } from './load-config.ts'
+import { type LoadConfigOptions, loadConfigInSteps } from './load-config.ts'
 import { type BgpConfigHistory, mergeLastGoodBgp } from './merge-last-good-bgp.ts'
 
 /** Current Kubernetes objects from which the configuration is built. */
@@ -63,18 +63,19 @@ export const EMPTY_MERGED_CONFIG: ConfigWithLastGoodFallback = {
 }
 
 /** Kinds that describe the cluster. Their current objects always apply, regardless of errors in other objects. */
-const CLUSTER_KINDS: ReadonlySet<string> = new Set(['Node', 'Namespace'])
+export const CLUSTER_KINDS: ReadonlySet<string> = new Set(['Node', 'Namespace'])
 
 /**
  * Builds the MetalLB configuration in effect. Each part whose current objects have errors falls back to its last valid
- * objects in `lastGood`. `options` is passed to `loadConfig`.
+ * objects in `lastGood`. `options` is passed to `loadConfig`. Yields wherever it may be interrupted.
  */
-export function mergeWithLastGoodConfig(
+export function* mergeWithLastGoodConfig(
   { objects, unparsable }: CurrentConfigObjects,
   lastGood: LastGoodConfig,
   options: LoadConfigOptions,
-): ConfigWithLastGoodFallback {
-  const { model: current, problems } = loadConfig(objects, options)
+): Generator<void, ConfigWithLastGoodFallback> {
+  const { model: current, problems } = yield* loadConfigInSteps(objects, options)
+  yield
   const invalidObjects = [...unparsable, ...findInvalidObjects(problems, objects)]
 
   const hasErrors = (part: ConfigPart) => invalidObjects.some((object) => mayBelongToPart(object, part))
@@ -84,6 +85,7 @@ export function mergeWithLastGoodConfig(
   // Each of these is null if the part has errors and has never been valid.
   const pools = selectObjectsInEffect('pools')
   const layer2 = selectObjectsInEffect('layer2')
+  yield
 
   const clusterObjects = [...objects.filter(({ kind }) => CLUSTER_KINDS.has(kind)), ...(pools ?? [])]
   const snapshot = {
@@ -102,7 +104,7 @@ export function mergeWithLastGoodConfig(
   }
 
   // Load the pools and Layer 2 advertisements that are in effect. BGP is added below, because it differs by node.
-  const { model } = loadConfig([...clusterObjects, ...(layer2 ?? [])], options)
+  const { model } = yield* loadConfigInSteps([...clusterObjects, ...(layer2 ?? [])], options)
   const context = { nodes: model.nodes, scope: options }
 
   // Speakers read BGP passwords from the controller's copy, which keeps a password after its Secret is deleted. Running
@@ -113,10 +115,10 @@ export function mergeWithLastGoodConfig(
   const speakerObjects = replaceSecretsWithCopies(snapshot.objects)
   const hasPasswordCopies = speakerObjects !== snapshot.objects
   const history = hasPasswordCopies
-    ? mergeLastGoodBgp({ ...snapshot, objects: speakerObjects }, lastGood.bgp, context).history
+    ? (yield* mergeLastGoodBgp({ ...snapshot, objects: speakerObjects }, lastGood.bgp, context)).history
     : lastGood.bgp
 
-  const bgp = mergeLastGoodBgp(snapshot, history, context)
+  const bgp = yield* mergeLastGoodBgp(snapshot, history, context)
 
   const staleParts = (['pools', 'layer2'] as const)
     .filter(hasErrors)

@@ -62,13 +62,14 @@ export class ReplacementGraph {
 
     // Start with the existing objects that each annotation names directly.
     const known = new Set(objects.map(({ metadata }) => metadata.name))
-    for (const object of objects) {
+    const annotated = objects.filter(({ metadata }) => metadata.annotations[REPLACED_OBJECTS_ANNOTATION])
+    for (const object of annotated) {
       const older = new Set(parseReplacedNames(object)).intersection(known)
       if (older.size > 0) this.#older.set(object.metadata.name, older)
     }
 
     // All objects are validated before any is removed, so that every member of a cycle is reported.
-    const invalid = objects.flatMap((object) => this.#validate(object).map((error) => ({ object, error })))
+    const invalid = annotated.flatMap((object) => this.#validate(object).map((error) => ({ object, error })))
     for (const { object, error } of invalid) {
       report.forName(object.kind, object.metadata.name).error('invalidReplaces', FIELD, error)
       this.#older.delete(object.metadata.name)
@@ -84,6 +85,8 @@ export class ReplacementGraph {
 
   /** Returns each pair of a replacing and a replaced object among the parsed `items`. */
   listPairs<T extends Readonly<{ name: string }>>(items: readonly T[]): readonly Readonly<{ newer: T; older: T }>[] {
+    if (this.size === 0) return []
+
     const byName = new Map(items.map((item) => [item.name, item]))
     return items.flatMap((newer) => {
       const replaced = [...(this.#older.get(newer.name) ?? [])].flatMap((name) => byName.get(name) ?? [])

@@ -5,7 +5,7 @@
  */
 
 import type { ProblemReporter } from '../config/problem-collector.ts'
-import { selectNodes } from '../config/resolve-selectors.ts'
+import type { LabelIndex } from '../label-index.ts'
 import { type LabelRequirement, MATCH_ALL_SELECTOR, matchesSelector, type Selector } from '../label-selector.ts'
 import type { Node } from './node.ts'
 
@@ -19,16 +19,17 @@ type NodeOverlap = 'shared' | 'disjoint' | 'unknown'
 const MAX_COMPARED_TERMS = 500
 /** Stands for any label value that a selector does not name. It is not a valid label value. */
 const OTHER_VALUE = '*'
+const ALL_NODES = [MATCH_ALL_SELECTOR]
 
 /** Resolves the nodeSelectors of an object. */
-export function resolveNodeSelection(selectors: readonly Selector[], nodes: Nodes): NodeSelection {
-  const isUnresolved = nodes.size === 0 && selectors.length > 0
-  return { nodes: selectNodes(selectors, nodes), ...(isUnresolved && { unresolvedSelectors: selectors }) }
+export function resolveNodeSelection(selectors: readonly Selector[], nodes: LabelIndex<Node>): NodeSelection {
+  const isUnresolved = nodes.items.length === 0 && selectors.length > 0
+  return { nodes: nodes.select(selectors), ...(isUnresolved && { unresolvedSelectors: selectors }) }
 }
 
 /** Returns an object that counts as sharing a node with every other while no Node is known. */
 export function assumeAllNodes<T extends NodeSelection>(object: T): T {
-  return object.unresolvedSelectors ? { ...object, unresolvedSelectors: [MATCH_ALL_SELECTOR] } : object
+  return object.unresolvedSelectors ? { ...object, unresolvedSelectors: ALL_NODES } : object
 }
 
 /** Returns whether two objects select a common node or, while no Node is known, whether they could. */
@@ -65,6 +66,7 @@ function findNodeOverlap(a: NodeSelection, b: NodeSelection, nodes: Nodes): Node
 
   const selectorsOfA = listSelectors(a)
   const selectorsOfB = listSelectors(b)
+  if (selectorsOfA === ALL_NODES && selectorsOfB === ALL_NODES) return 'shared'
   if (countTerms(selectorsOfA) + countTerms(selectorsOfB) > MAX_COMPARED_TERMS) return 'unknown'
 
   const pairs = selectorsOfA.flatMap((left) => selectorsOfB.map((right) => [left, right] as const))
@@ -76,7 +78,7 @@ function findNodeOverlap(a: NodeSelection, b: NodeSelection, nodes: Nodes): Node
 }
 
 function listSelectors({ unresolvedSelectors }: NodeSelection): readonly Selector[] {
-  return unresolvedSelectors ?? [MATCH_ALL_SELECTOR]
+  return unresolvedSelectors ?? ALL_NODES
 }
 
 function countTerms(selectors: readonly Selector[]): number {

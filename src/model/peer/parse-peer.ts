@@ -4,6 +4,7 @@ import type { KubeObject } from '../../lib/kube-object.ts'
 import { type Ip, parseIp } from '../../net/ip.ts'
 import { parseLabelSelectors } from '../config/parse-selector.ts'
 import type { ProblemReporter } from '../config/problem-collector.ts'
+import type { LabelIndex } from '../label-index.ts'
 import { formatDidYouMeanHint, quoteUserString, truncateName } from '../message-format.ts'
 import type { Node } from '../node/node.ts'
 import { resolveNodeSelection } from '../node/node-overlap.ts'
@@ -19,7 +20,7 @@ const BGP_PORT = 179
 
 /** The objects and settings that are needed to parse a BGPPeer. */
 export type BgpPeerContext = Readonly<{
-  nodes: ReadonlyMap<string, Node>
+  nodes: LabelIndex<Node>
   profiles: ReadonlyMap<string, BfdProfile>
   findSecret(name: string): KubeObject | undefined
   /** Whether speakers accept incoming BGP connections. True if that is unknown. */

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import { pluralize } from '../../lib/plural.ts'
 import { formatIp } from '../../net/ip.ts'
+import { listConflictCandidates } from '../config/conflict-candidates.ts'
 import type { ProblemCollector } from '../config/problem-collector.ts'
 import type { ReplacementGraph } from '../config/replaces-annotation.ts'
 import { formatList, formatNamedList, getNames, truncateName } from '../message-format.ts'
@@ -15,11 +16,14 @@ type Context = Readonly<{ nodes: ReadonlyMap<string, Node>; replacements: Replac
  * VRF), unless one replaces the other. The conflict is reported on the later peer by name. `peers` must be sorted by
  * name.
  */
-export function reportPeerConflicts(peers: readonly Peer[], { nodes, replacements, report }: Context): void {
+export function* reportPeerConflicts(
+  peers: readonly Peer[],
+  { nodes, replacements, report }: Context,
+): Generator<void> {
   for (const [endpoint, peersOfEndpoint] of Map.groupBy(peers, describePeerEndpoint)) {
-    for (const [index, later] of peersOfEndpoint.entries()) {
-      const earlier = peersOfEndpoint
-        .slice(0, index)
+    for (const [later, candidates] of pairByNode(peersOfEndpoint, nodes)) {
+      yield
+      const earlier = candidates
         .filter(({ name }) => !replacements.mayOverlap(name, later.name))
         .filter((peer) => haveCommonNode(peer, later, nodes))
       if (earlier.length === 0) continue
@@ -41,6 +45,11 @@ export function reportPeerConflicts(peers: readonly Peer[], { nodes, replacement
   }
 }
 
+/** Yields each peer with the earlier peers that may select one of its nodes. Any peer may while no Node is known. */
+function pairByNode(peers: readonly Peer[], nodes: Context['nodes']) {
+  return listConflictCandidates(peers, (peer) => (nodes.size > 0 ? peer.nodes : ['any node']))
+}
+
 /** Describes a peer's endpoint: its address or interface, port and VRF. A node has one BGP session per endpoint. */
 export function describePeerEndpoint({ address, interface: device, port, vrf }: Peer): string {
   const endpoint = address ? formatIp(address) : `interface ${truncateName(device ?? '')}`
@@ -52,16 +61,17 @@ export function describePeerEndpoint({ address, interface: device, port, vrf }: 
  * Reports BGPPeers that would share a BFD session on one node, because their endpoints differ only in the port, but
  * name different BFDProfiles. The error is reported on the later peer by name. `peers` must be sorted by name.
  */
-export function reportBfdConflicts(
+export function* reportBfdConflicts(
   peers: readonly Peer[],
   nodes: ReadonlyMap<string, Node>,
   report: ProblemCollector,
-): void {
+): Generator<void> {
   const bfdPeers = peers.filter(({ bfdProfile }) => bfdProfile !== null)
 
   for (const peersOfSession of Map.groupBy(bfdPeers, getBfdSessionKey).values()) {
-    for (const [index, later] of peersOfSession.entries()) {
-      const others = peersOfSession.slice(0, index).filter(({ bfdProfile }) => bfdProfile !== later.bfdProfile)
+    for (const [later, candidates] of pairByNode(peersOfSession, nodes)) {
+      yield
+      const others = candidates.filter(({ bfdProfile }) => bfdProfile !== later.bfdProfile)
       // Peers with the same port are already reported as an endpoint conflict.
       const onOtherPorts = others.filter(({ port }) => port !== later.port)
       const earlier = onOtherPorts.find((peer) => haveCommonNode(peer, later, nodes))

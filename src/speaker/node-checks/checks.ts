@@ -15,7 +15,12 @@ import { formatIp, type Ip, parseIp } from '../../net/ip.ts'
 import { type Link, listAttachedNetworks } from '../../net/links.ts'
 import { findOnLinkInterface } from '../../net/on-link.ts'
 import { type Cidr, formatCidr } from '../../net/prefix.ts'
-import { filterUnusableInterfaces, listPoolLinks, listPoolNeighborProtocols } from '../../plan/l2-usable-interfaces.ts'
+import {
+  filterUnusableInterfaces,
+  listLinkNetworks,
+  listPoolLinks,
+  listPoolNeighborProtocols,
+} from '../../plan/l2-usable-interfaces.ts'
 
 /** The state of another speaker in the memberlist, as input for the node checks. */
 export type OtherSpeakerConnectivity = Readonly<{
@@ -378,7 +383,7 @@ function checkL2PoolsOnLink({ node, model, links, gateways = [] }: NodeCheckInpu
  * Reports whether a link has no network of a pool's IP families, so that the node cannot know the subnet of its hosts.
  */
 function isUnnumbered(link: Link, { blocks }: Pool): boolean {
-  return !listAttachedNetworks([link]).some(({ family }) => blocks.some(({ range }) => range.family === family))
+  return !listLinkNetworks(link).some(({ family }) => blocks.some(({ range }) => range.family === family))
 }
 
 /**

@@ -65,8 +65,7 @@ export function findCrossClusterPoolProblems(clusters: readonly ClusterPools[]):
 function parsePoolRanges(pools: readonly KubeObject[], cluster: number) {
   const ignoredProblems = new ProblemCollector('')
   return pools.flatMap((object): PoolRange[] => {
-    const noNamespaces = new Map<string, null>()
-    const { pool, positions } = parsePool(object, noNamespaces, ignoredProblems.forObject(toObjectRef(object)))
+    const { pool, positions } = parsePool(object, ignoredProblems.forObject(toObjectRef(object)))
     const shared = object.metadata.annotations[MULTI_CLUSTER_POOL_ANNOTATION] === 'true'
     return pool.blocks.map(({ text, range }, index) => {
       return { cluster, pool: object, field: `spec.addresses[${positions[index]}]`, text, range, shared }

@@ -62,9 +62,8 @@ export function extractLocalNetworks(object: KubeObject): readonly ProtectedNetw
   }
 
   // Only the ranges of an IPAddressPool matter here, not its namespace selectors or its validation errors.
-  const noNamespaces = new Map<string, null>()
   const ignoredProblems = new ProblemCollector('').forObject(toObjectRef(object))
-  const { pool } = parsePool(object, noNamespaces, ignoredProblems)
+  const { pool } = parsePool(object, ignoredProblems)
   return pool.blocks.map(({ range }) => ({ range, description: `in the local pool ${name}`, isPool: true }))
 }
 

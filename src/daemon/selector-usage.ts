@@ -1,0 +1,53 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Finds out which labels of Nodes and Namespaces the configuration depends on, so that other labels cause no reload. */
+import type { KubeObject } from '../lib/kube-object.ts'
+import { getUntruncatedLabels } from '../model/config/load-config.ts'
+import { parseLabelSelector } from '../model/config/parse-selector.ts'
+import { ProblemCollector } from '../model/config/problem-collector.ts'
+import { SelectorIndex } from '../model/label-index.ts'
+import { isControlPlaneNode, parseNode } from '../model/node/node.ts'
+import type { IPAddressPoolSpec, L2AdvertisementSpec, LabelSelector } from '../model/resources.generated.ts'
+
+/** Holds label selectors without duplicates, and identifies each by its JSON. */
+class DistinctSelectors {
+  readonly index = new SelectorIndex<string>()
+  readonly #ids = new Set<string>()
+
+  add(selector: LabelSelector): void {
+    const id = JSON.stringify(selector)
+    if (this.#ids.has(id)) return
+
+    // The errors of a selector are reported when the configuration is loaded.
+    const ignoredProblems = new ProblemCollector('').forName('', '')
+    this.index.add(parseLabelSelector(selector, '', ignoredProblems), id)
+    this.#ids.add(id)
+  }
+}
+
+/** The node and namespace selectors of a set of configuration objects. */
+export class SelectorUsage {
+  readonly #forNodes = new DistinctSelectors()
+  readonly #forNamespaces = new DistinctSelectors()
+
+  /** Adds the selectors of a metallb.io object of any kind. */
+  add({ spec }: KubeObject): void {
+    const fields: Partial<IPAddressPoolSpec & L2AdvertisementSpec> = spec ?? {}
+    for (const selector of fields.nodeSelectors ?? []) this.#forNodes.add(selector)
+    for (const { preference } of fields.preferredNodeSelectors ?? []) this.#forNodes.add(preference)
+    for (const selector of fields.serviceAllocation?.namespaceSelectors ?? []) this.#forNamespaces.add(selector)
+  }
+
+  /** Returns the parsed Node, in which the labels are replaced by their effects. */
+  describeNode(object: KubeObject): unknown {
+    const node = parseNode(object)
+    return { ...node, labels: this.#forNodes.index.find(node.labels), isControlPlane: isControlPlaneNode(node) }
+  }
+
+  /** Returns the selectors that match a Namespace, or null if its labels are unknown. None match a missing one. */
+  describeNamespace(object: KubeObject | undefined): ReadonlySet<string> | null {
+    if (!object) return new Set()
+
+    const labels = getUntruncatedLabels(object)
+    return labels && this.#forNamespaces.index.find(labels)
+  }
+}
