@@ -5,6 +5,7 @@
  */
 import { join } from 'node:path'
 import { buildBundle } from '../../../tools/build/bundle.ts'
+import type { Manifest } from '../../framework/apiserver/api-client.ts'
 import { type ApiServer, startApiServer } from '../../framework/apiserver/api-server.ts'
 import { applyCrds, applyManifests, readInstallManifests } from '../../framework/apiserver/apply-manifests.ts'
 import {
@@ -36,6 +37,10 @@ export type BenchClusterOptions = Readonly<{
   nodes?: Readonly<Record<string, string>>
   /** Protocol by which the pool is advertised, or null to create no advertisement. */
   protocol?: 'layer2' | null
+  /** The launcher of a bundle that exists already. */
+  launcher?: string
+  /** Further objects, which are created before the webhooks are configured. */
+  objects?: readonly Manifest[]
 }>
 
 /**
@@ -45,9 +50,11 @@ export type BenchClusterOptions = Readonly<{
 export async function createBenchCluster({
   nodes = { [NODE]: ADDRESS },
   protocol = 'layer2',
+  launcher,
+  objects = [],
 }: BenchClusterOptions = {}): Promise<BenchClusterFixture> {
   const dist = createScratchDirectory('dist')
-  await buildBundle(dist)
+  if (!launcher) await buildBundle(dist)
   // There is no kube-proxy, so the API server calls the webhooks directly at the Service's endpoint.
   const server = await startApiServer({ flags: { 'enable-aggregator-routing': 'true' } })
   await applyManifests(server.client, [buildNamespace()])
@@ -55,10 +62,10 @@ export async function createBenchCluster({
   for (const [name, address] of Object.entries(nodes)) await createNode(server.client, name, { address })
   const advertisements = protocol === null ? [] : [buildMetallbObject('L2Advertisement', 'benchmark', {})]
   // Must precede the webhook configuration, because no webhook server runs yet.
-  await applyManifests(server.client, [buildPool('benchmark', POOL_CIDR), ...advertisements])
+  await applyManifests(server.client, [buildPool('benchmark', POOL_CIDR), ...advertisements, ...objects])
   await applyManifests(server.client, readInstallManifests())
   await applyManifests(server.client, [buildWebhookEndpointSlice(ADDRESS)])
-  return { server, launcher: join(dist, 'metallb') }
+  return { server, launcher: launcher ?? join(dist, 'metallb') }
 }
 
 const CONTROLLER: EmulatedPod = { component: 'controller', name: 'controller', node: NODE, address: ADDRESS }
