@@ -1,16 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Derives the state of each Service from its conditions and its announcing nodes. */
 
-import type { V1Condition } from '@kubernetes/client-node'
-import * as v from 'valibot'
 import { type FindingCode, OTHER_LOAD_BALANCER_REASON } from '../../diagnostics/catalogue.ts'
 import { adoptFindingCode, formatRemediation } from '../../diagnostics/finding.ts'
 import type { ServiceAnnouncer, ServiceStatusRow } from '../../diagnostics/status-response.ts'
 import { INFRASTRUCTURE_ADDRESS_PROBLEM_CODE } from '../../ipam/infrastructure-addresses.ts'
 import { ADDRESS_ASSIGNED_CONDITION, ANNOUNCED_CONDITION, type ServiceCondition } from '../../ipam/service-status.ts'
 import { findCondition } from '../../lib/kube-object.ts'
+import { getNestedString } from '../../lib/unstructured.ts'
 import type { ConfigModel } from '../../model/config/config-model.ts'
-import { type EntriesOf, lenientObject, RawText } from '../../model/schema.ts'
 import type { Service } from '../../model/service/service.ts'
 import { parseIp } from '../../net/ip.ts'
 import { resolveAssignedAddresses } from '../../plan/eligibility.ts'
@@ -116,7 +114,6 @@ function updateStatusFromConfig(
   }
 }
 
-const ConditionFields = lenientObject({ lastTransitionTime: RawText } satisfies EntriesOf<V1Condition>)
 const NO_PROBLEM = { code: null, message: '' }
 
 type ServiceRowInput = Pick<CachedService, 'current' | 'object'> &
@@ -129,7 +126,7 @@ export function buildServiceRow(
 ): ServiceStatusRow {
   const announcements = announcers && (announcers.get(service.key) ?? [])
   const common = { service: service.key, addresses: current.ips, pool: current.pool, announcers: announcements }
-  const readSince = (type: string) => v.parse(ConditionFields, findCondition(object, type)).lastTransitionTime || null
+  const readSince = (type: string) => getNestedString(findCondition(object, type), 'lastTransitionTime') || null
   const failure = current.condition && current.condition.reason !== 'Assigned' ? toProblem(current.condition) : null
   const since = readSince(ADDRESS_ASSIGNED_CONDITION)
 
