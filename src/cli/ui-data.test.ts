@@ -76,6 +76,19 @@ for (const { name, arrange, code, isFound } of [
   })
 }
 
+test('the UI runs the checks once for a reading, however many objects it explains', async () => {
+  const context = createDiagnosedCluster()
+  failProbe(context)
+
+  await queryUi(context, async (data) => {
+    await data.explain({ kind: 'service', name: 'default/web' })
+    await data.explain({ kind: 'node', name: 'node-1' })
+  })
+
+  // Each run of the checks lists the NetworkPolicies that might explain the failed probe.
+  assert.equal(context.cluster.api.requests.filter(({ resource }) => resource === NETWORK_POLICIES.plural).length, 1)
+})
+
 for (const { readMs, pauseMs } of [
   { readMs: 0, pauseMs: 2000 },
   { readMs: 5000, pauseMs: 15_000 },

@@ -18,6 +18,7 @@ import {
 } from '../ipam/service-status.ts'
 import type { Problem } from '../lib/config-problem.ts'
 import type { KubeObject, ObjectWatchEvent } from '../lib/kube-object.ts'
+import { isFleetManaged } from '../model/fleet/fleet-annotations.ts'
 import type { CompatibilityMode } from '../model/service/compatibility.ts'
 import {
   type CompatibilityOptions,
@@ -25,6 +26,7 @@ import {
   parseService,
   type Service,
 } from '../model/service/service.ts'
+import { describeIneffectiveRequest } from '../model/service/service-annotations.ts'
 import type { PendingStatusWrite } from './pending-status-write.ts'
 
 /**
@@ -74,6 +76,7 @@ export class ServiceCache {
   readonly #entries = new Map<string, CachedService>()
   readonly #foreign = new Map<string, OtherClassService>()
   readonly #problems = new Map<string, readonly Problem[]>()
+  readonly #diagnosedOtherTypes = new Set<string>()
 
   constructor({
     classes,
@@ -106,6 +109,11 @@ export class ServiceCache {
     return this.#foreign
   }
 
+  /** The keys of the Services that are no LoadBalancers, but matter to the diagnostics. */
+  get diagnosedOtherTypes(): ReadonlySet<string> {
+    return this.#diagnosedOtherTypes
+  }
+
   /** Returns the parse errors of all unparsable Services. */
   problems(): readonly Problem[] {
     return [...this.#problems.values()].flat()
@@ -116,12 +124,15 @@ export class ServiceCache {
     if (object.kind !== 'Service') return null
 
     const key = `${object.metadata.namespace}/${object.metadata.name}`
+    this.#diagnosedOtherTypes.delete(key)
     if (type === 'deleted') return this.#remove(key)
 
     const parsed = parseService(object, { fillDefaults: this.#fillDefaults, compatibility: this.compatibility })
     if (!parsed.ok) return this.#onUnparsable(object, key, parsed.problems)
 
     this.#problems.delete(key)
+    if (isDiagnosedOtherType(parsed.service, object)) this.#diagnosedOtherTypes.add(key)
+
     const isHandled =
       parsed.service.type !== 'LoadBalancer' || isHandledLoadBalancerClass(this.#classes, parsed.service)
     return isHandled
@@ -212,6 +223,18 @@ export class ServiceCache {
     const wasHandled = this.#entries.delete(key)
     return wasHandled ? { key, type: 'gone' } : null
   }
+}
+
+/**
+ * Reports whether a Service is no LoadBalancer, but can cause or change a finding. The CLI does not read the other
+ * Services of such types, so a check that looks at one more of their fields must be covered here.
+ */
+function isDiagnosedOtherType(service: Service, { metadata }: KubeObject): boolean {
+  if (service.type === 'LoadBalancer') return false
+
+  const hasAddress = service.externalIps.length > 0 || service.ingress.length > 0
+  const isDeletionBlocked = metadata.deletionTimestamp !== undefined && metadata.finalizers !== undefined
+  return hasAddress || isDeletionBlocked || isFleetManaged(service) || describeIneffectiveRequest(service) !== null
 }
 
 type ClusterView = Readonly<{

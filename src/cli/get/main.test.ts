@@ -96,7 +96,7 @@ const CASES: readonly Readonly<{
     args: 'svc',
     arrange: restrictToTenant,
     stdout: [HEADER, 'web 192.0.2.10 lan <unknown> <unknown> Assigned'],
-    stderr: /announcing nodes .* unknown: missing permission to list services at the cluster scope/,
+    stderr: /announcing nodes .* unknown: missing permission to list ipaddresspools/,
   },
   {
     name: 'refuses -A for a tenant',

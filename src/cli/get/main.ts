@@ -1,8 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Implements `get`, which lists Services, pools, nodes or BGP peers as a plain table. */
 
+import { isDeepStrictEqual } from 'node:util'
 import { buildServiceRow } from '../../cluster-state/responses/service-status-rows.ts'
-import { type DiagnosticInput, findUnreadableReason, type ServiceStatusRow } from '../../diagnostics/status-response.ts'
+import {
+  type DiagnosticInput,
+  findUnreadableReason,
+  type ServiceStatusRow,
+  type StatusResponse,
+} from '../../diagnostics/status-response.ts'
 import { parseServiceStatus } from '../../ipam/service-status.ts'
 import { BGP_SESSION_STATES, IP_ADDRESS_POOLS, NODES, SERVICES } from '../../kube/api-resources.ts'
 import { listObjects } from '../../kube/objects.ts'
@@ -40,6 +46,8 @@ type Query = Readonly<{ kind: Kind; namespace: string; name: string }>
 type Listing = Readonly<{ items: readonly unknown[]; names: readonly string[]; render(options: TableOptions): string }>
 /** `objectExists` is true if the named pool or peer exists in the cluster, even if the listing has no row for it. */
 type Result = Readonly<{ listing: Listing; warnings: readonly string[]; status: number; objectExists?: boolean }>
+
+type StatusReading = ClusterReading & Readonly<{ status: StatusResponse }>
 
 /** The resource names that `-o name` prints, as kubectl does. */
 const RESOURCE_NAMES = {
@@ -146,9 +154,9 @@ function resolveQuery({ kind, name }: Readonly<{ kind: Kind; name: string }>, na
  * Services, with fewer details. For any other kind, such a user gets the Forbidden error.
  */
 async function readListing(cluster: Cluster, clock: Clock, query: Query): Promise<Result> {
-  let reading: ClusterReading
+  let read: StatusReading
   try {
-    reading = await readCluster(cluster, clock)
+    read = await readStatus(cluster, clock, query)
   } catch (error) {
     if (!isForbidden(error)) throw error
     if (query.kind !== 'service') {
@@ -164,25 +172,48 @@ async function readListing(cluster: Cluster, clock: Clock, query: Query): Promis
     return { listing, warnings: [warning], status: EXIT_CODE.ok }
   }
 
-  const { view } = reading.sources
+  const { view } = read.sources
   const { rows: requiredInputs, cells: optionalInputs } = INPUTS[query.kind]
   const reason = findUnreadableReason(view, ...requiredInputs)
   if (reason !== undefined) throw new OperationalError({ code: 'unread' }, reason)
   const unreadable = optionalInputs.flatMap((input) => view.unreadable?.[input] ?? [])
 
   return {
-    listing: await buildListing(reading, query),
+    listing: buildListing(read, query),
     objectExists: view.configuration.objects.some(
       ({ kind, metadata }) => kind === CONFIG_KINDS[query.kind] && metadata.name === query.name,
     ),
-    warnings: [...new Set([...reading.warnings, ...unreadable])],
-    status: reading.controller.missingLeader === null ? EXIT_CODE.ok : EXIT_CODE.problemsFound,
+    warnings: [...new Set([...read.warnings, ...unreadable])],
+    status: read.controller.missingLeader === null ? EXIT_CODE.ok : EXIT_CODE.problemsFound,
   }
 }
 
-async function buildListing(reading: ClusterReading, query: Query): Promise<Listing> {
-  const { services, pools, nodes, sessions, configured } = await buildClusterStatus(reading)
-  const { configuration, unreadable } = reading.sources.view
+/** Reads the status. A query for the Services of one namespace reads no others, unless its rows depend on them. */
+async function readStatus(cluster: Cluster, clock: Clock, query: Query): Promise<StatusReading> {
+  if (query.kind === 'service' && query.namespace !== '') {
+    const reading = await readCluster(cluster, clock, { selection: query })
+    const status = await buildClusterStatus(reading)
+    if (!(await dependsOnOtherServices(status.services, reading))) return { ...reading, status }
+  }
+
+  const reading = await readCluster(cluster, clock)
+  return { ...reading, status: await buildClusterStatus(reading) }
+}
+
+/** Reports whether the rows of the selected Services might be different if the other Services had been read too. */
+async function dependsOnOtherServices(rows: readonly ServiceStatusRow[], reading: ClusterReading): Promise<boolean> {
+  // The probes of other Services decide whether a failed probe is blamed on the Service or on its node.
+  if (rows.some(({ state }) => state === 'Unreachable')) return true
+  if (!rows.some(({ announcers }) => announcers?.some(({ protocol }) => protocol === 'bgp'))) return false
+
+  // The number of all Services decides whether the ServiceBGPStatus objects are only a sample.
+  const sampled = await buildClusterStatus({ ...reading, sources: { ...reading.sources, isBgpSampled: true } })
+  return !isDeepStrictEqual(sampled.services, rows)
+}
+
+function buildListing({ sources, status }: StatusReading, query: Query): Listing {
+  const { services, pools, nodes, sessions, configured } = status
+  const { configuration, unreadable } = sources.view
   if (query.kind === 'service') return listServices(services, query)
 
   if (!configured) {

@@ -41,7 +41,20 @@ import { TimeSlicer } from '../../lib/time-slicer.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { describeError, findMissingCrd } from '../cluster/describe-error.ts'
 
-type ListScope = Readonly<{ namespace?: string; fieldSelector?: string }>
+type ListScope = Readonly<{ namespace?: string; fieldSelector?: string; labelSelector?: string }>
+
+/** The Service `name` of a namespace, or all its Services if `name` is ''. */
+export type ServiceSelection = Readonly<{ namespace: string; name: string }>
+
+type ClusterListOptions = Readonly<{
+  /** The namespace of the installation. */
+  namespace: string
+  toleratesMissingCrds: boolean
+  /** Limits the LoadBalancer Services and their status objects. */
+  selection: ServiceSelection | undefined
+  /** Resolves to the Services of other types that are needed, as `namespace/name`, or to null if all are. */
+  otherTypes: Promise<readonly string[] | null>
+}>
 
 /** Collects why inputs of the diagnostics could not be read. */
 export class ReadFailures {
@@ -110,18 +123,19 @@ export type ClusterObjects = Awaited<ReturnType<typeof listFactObjects>> &
  */
 export async function listClusterObjects(
   cluster: Cluster,
-  { namespace, toleratesMissingCrds = false }: Readonly<{ namespace: string; toleratesMissingCrds?: boolean }>,
+  { namespace, toleratesMissingCrds, selection, otherTypes }: ClusterListOptions,
   failures: ReadFailures,
 ): Promise<ClusterObjects> {
   const lister = new Lister(cluster)
   const scope = { namespace }
+  const statusScope = { namespace, ...(selection && { labelSelector: formatStatusSelector(selection) }) }
   const index = new AnnouncementIndex({ onChange: () => {}, onSessionsChanged: () => {} })
   const configResources = CONFIG_RESOURCES.filter((resource) => resource !== BGP_PEERS)
 
   // All lists run concurrently. A failure of a required list is held back until the optional lists have ended.
   const competingManagers = new Map<string, string>()
   const required = Promise.allSettled([
-    lister.listServices(competingManagers),
+    listNeededServices((serviceScope) => lister.listServices(serviceScope, competingManagers), selection, otherTypes),
     ...configResources
       .map((resource) => lister.listTrimmed(resource, scope))
       .map((listing) => (toleratesMissingCrds ? failures.tolerateMissingCrd(listing) : listing)),
@@ -147,8 +161,14 @@ export async function listClusterObjects(
     failures.tolerate('Pod', lister.listRaw(PODS, scope)),
     failures.tolerate('BGPPeer', lister.listTrimmed(BGP_PEERS, scope)),
     // The status objects go straight into the index of announcements.
-    failures.tolerate('ServiceL2Status', lister.fill(index.createStatusStore('layer2'), SERVICE_L2_STATUSES, scope)),
-    failures.tolerate('ServiceBGPStatus', lister.fill(index.createStatusStore('bgp'), SERVICE_BGP_STATUSES, scope)),
+    failures.tolerate(
+      'ServiceL2Status',
+      lister.fill(index.createStatusStore('layer2'), SERVICE_L2_STATUSES, statusScope),
+    ),
+    failures.tolerate(
+      'ServiceBGPStatus',
+      lister.fill(index.createStatusStore('bgp'), SERVICE_BGP_STATUSES, statusScope),
+    ),
     // These lists are the `optionalLists`, which join the required lists in `cached`.
     failures.tolerate('Node', lister.listTrimmed(NODES)),
     failures.tolerate('Namespace', lister.listTrimmed(NAMESPACES)),
@@ -178,6 +198,41 @@ export async function listClusterObjects(
     accessEvents,
     serviceAccounts,
   }
+}
+
+/** Lists the selected LoadBalancer Services, and then those of other types that are needed. */
+async function listNeededServices(
+  list: (scope: ListScope) => Promise<readonly KubeObject[]>,
+  selection: ClusterListOptions['selection'],
+  otherTypes: ClusterListOptions['otherTypes'],
+): Promise<readonly KubeObject[]> {
+  if (selection?.name) return await list(selectServiceByKey(`${selection.namespace}/${selection.name}`))
+
+  const scope = selection ? { namespace: selection.namespace } : {}
+  let loadBalancers: readonly KubeObject[]
+  try {
+    loadBalancers = await list({ ...scope, fieldSelector: 'spec.type=LoadBalancer' })
+  } catch (error) {
+    // Kubernetes can select Services by type only since 1.31.
+    if (hasKubeErrorCode(error, 'invalid')) return await list(scope)
+    throw error
+  }
+  if (selection) return loadBalancers
+
+  const otherScopes = (await otherTypes)?.map(selectServiceByKey) ?? [{ fieldSelector: 'spec.type!=LoadBalancer' }]
+  const others = await Promise.all(otherScopes.map(list))
+  return [loadBalancers, ...others].flat()
+}
+
+function selectServiceByKey(key: string): ListScope {
+  const [namespace = '', name = ''] = key.split('/')
+  return { namespace, fieldSelector: `metadata.name=${name}` }
+}
+
+/** Returns the label selector for the ServiceL2Status and ServiceBGPStatus objects of the selected Services. */
+function formatStatusSelector({ namespace, name }: ServiceSelection): string {
+  const nameRequirement = name === '' ? '' : `,metallb.io/service-name=${name}`
+  return `metallb.io/service-namespace=${namespace}${nameRequirement}`
 }
 
 /** Lists the objects that are parsed into `ClusterFacts`. `namespace` is that of the installation. */
@@ -222,9 +277,9 @@ class Lister {
    * Lists the trimmed Services. For each Service that the controller has left to another load balancer, records the
    * field manager of its status in `competingManagers`.
    */
-  listServices(competingManagers: Map<string, string>): Promise<readonly KubeObject[]> {
+  listServices(scope: ListScope, competingManagers: Map<string, string>): Promise<readonly KubeObject[]> {
     const trimmer = new ObjectTrimmer(SERVICES)
-    return this.#list(SERVICES, {}, (service) => {
+    return this.#list(SERVICES, scope, (service) => {
       const object = trimmer.trim(service)
       if (object && parseServiceStatus(object).condition?.reason === OTHER_LOAD_BALANCER_REASON) {
         competingManagers.set(`${object.metadata.namespace}/${object.metadata.name}`, findStatusFieldManager(service))

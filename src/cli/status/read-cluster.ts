@@ -2,7 +2,11 @@
 /** Computes the responses of `status` and `doctor` from API objects. */
 
 import { hasSharedService } from '../../cluster-state/responses/cluster-overview.ts'
-import { buildDoctorResponse, buildStatusResponse } from '../../cluster-state/responses/status-and-doctor-responses.ts'
+import {
+  buildDoctorResponse,
+  buildStatusResponse,
+  type StatusWithSymptoms,
+} from '../../cluster-state/responses/status-and-doctor-responses.ts'
 import type { StatusSources } from '../../cluster-state/responses/status-sources.ts'
 import { fetchServiceEndpoints } from '../../cluster-state/service-endpoints.ts'
 import { readLastGoodConfigMap } from '../../daemon/last-good-configmap.ts'
@@ -19,7 +23,7 @@ import type { NamespacedName } from '../object-arguments.ts'
 import { buildClusterView } from './build-cluster-view.ts'
 import { collectCliFacts, listNetworkPolicies, mayHavePluginPolicies } from './collect-cli-facts.ts'
 import { describeUnreportedSpeakers } from './daemon-access.ts'
-import { listClusterObjects, ReadFailures } from './list-cluster-objects.ts'
+import { listClusterObjects, ReadFailures, type ServiceSelection } from './list-cluster-objects.ts'
 import {
   type ControllerState,
   describeVersionSkew,
@@ -41,11 +45,14 @@ export type ClusterReading = Readonly<{
  *
  * A command sets `reportsMissingCrds` if it shows missing CRDs as findings. A missing CRD then causes neither an error
  * nor a warning.
+ *
+ * With `selection`, no other Service is read. Only the status rows of the selected Services are then valid.
  */
 export type ReadOptions = Readonly<{
   fresh?: FreshReportRequest
   service?: NamespacedName
   reportsMissingCrds?: boolean
+  selection?: ServiceSelection
 }>
 
 /** The finding that no controller holds the Lease. */
@@ -77,13 +84,24 @@ export function computeRefreshPauseMs(readMs: number): number {
  */
 export async function readCluster(cluster: Cluster, clock: Clock, options: ReadOptions = {}): Promise<ClusterReading> {
   const { api } = cluster
-  const { reportsMissingCrds: callerShowsMissingCrds = false } = options
+  const { reportsMissingCrds: callerShowsMissingCrds = false, selection } = options
   const namespace = await cluster.findMetallbNamespace()
   const failures = new ReadFailures()
 
+  const controllerRead = readControllerState(cluster, { clock, failures, fresh: options.fresh })
+  // A failure of that read is thrown below.
+  const otherTypes = controllerRead.then(
+    (state) => listNeededOtherTypes(state, failures, options),
+    () => [],
+  )
+
   const [objects, reported, endpoints = null] = await Promise.all([
-    listClusterObjects(cluster, { namespace, toleratesMissingCrds: callerShowsMissingCrds }, failures),
-    readControllerState(cluster, { clock, failures, fresh: options.fresh }),
+    listClusterObjects(
+      cluster,
+      { namespace, toleratesMissingCrds: callerShowsMissingCrds, selection, otherTypes },
+      failures,
+    ),
+    controllerRead,
     options.service && failures.tolerate('EndpointSlice', fetchServiceEndpoints(api, options.service)),
   ])
   const controller = options.service && endpoints ? dropOutdatedPods(reported, options.service, endpoints) : reported
@@ -126,6 +144,19 @@ export async function readCluster(cluster: Cluster, clock: Clock, options: ReadO
 
   const crdWarnings = callerShowsMissingCrds ? [] : [...failures.missingCrds.values()].map(describeError).toSorted()
   return { sources, controller, warnings: [...listWarnings(controller, failures), ...crdWarnings] }
+}
+
+/**
+ * Returns the Services other than LoadBalancers that must be read, as `namespace/name`. Returns null if no current
+ * report names them, so that all must be read.
+ */
+function listNeededOtherTypes(
+  { report }: ControllerState,
+  { reasons }: ReadFailures,
+  { service }: ReadOptions,
+): readonly string[] | null {
+  if (!report?.diagnosedOtherTypes || reasons.ControllerReport !== undefined) return null
+  return [...report.diagnosedOtherTypes, ...(service ? [`${service.namespace}/${service.name}`] : [])]
 }
 
 /** Records the inputs that are unknown because a daemon does not provide them, even if every request has succeeded. */
@@ -174,9 +205,12 @@ function listWarnings({ missingLeader, report }: ControllerState, failures: Read
   ].filter((warning) => typeof warning === 'string')
 }
 
-/** Builds the `status` response. Its `version` is that of the controller, if known. */
-export async function buildClusterStatus({ sources, controller }: ClusterReading): Promise<StatusResponse> {
-  const status = await buildStatusResponse(sources)
+/** Builds the `status` response. Its `version` is that of the controller, if known. See `buildStatusResponse` for `known`. */
+export async function buildClusterStatus(
+  { sources, controller }: ClusterReading,
+  known?: StatusWithSymptoms,
+): Promise<StatusResponse> {
+  const status = await buildStatusResponse(sources, known)
   // The reasons why these three inputs are unreadable must be added to `unchecked` here. Only the CLI reads these
   // inputs, so `buildStatusResponse` does not list them.
   const { Lease, GlobalService, LastGoodConfig } = sources.view.unreadable ?? {}

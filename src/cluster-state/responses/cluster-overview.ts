@@ -26,6 +26,7 @@ import {
   type ServiceStatusRow,
   type StaleConfigSection,
 } from '../../diagnostics/status-response.ts'
+import type { PoolCounters } from '../../ipam/allocation-table.ts'
 import { getPoolCapacity } from '../../ipam/free-ranges.ts'
 import { compareStrings } from '../../lib/compare.ts'
 import { VERSION } from '../../lib/version.ts'
@@ -44,7 +45,7 @@ import type { StatusSources } from './status-sources.ts'
 import { markUnannouncedAddress } from './unannounced-addresses.ts'
 
 /** Builds the overview. Each Service has the code of its own condition, and no root cause yet. */
-export function buildOverview({ view, cluster, leader, nowMs }: StatusSources): ClusterOverview {
+export function buildOverview({ view, cluster, leader, nowMs, isBgpSampled }: StatusSources): ClusterOverview {
   const { speakers, rollout, sessions, conflicts } = cluster
   const states = cluster.states ?? []
   const globalServices = hasSharedService(view) ? cluster.globalServices : []
@@ -60,7 +61,7 @@ export function buildOverview({ view, cluster, leader, nowMs }: StatusSources): 
   const bgp = {
     view,
     sessions: Map.groupBy(sessions ?? [], ({ node }) => node),
-    isSampled: mayBgpStatusesBeSampled({ services: rows, nodes }),
+    isSampled: isBgpSampled ?? mayBgpStatusesBeSampled({ services: rows, nodes }),
   }
   const arePeersReadable = findUnreadableReason(view, 'Node', 'BGPPeer') === undefined
   const services = rows
@@ -81,6 +82,7 @@ export function buildOverview({ view, cluster, leader, nowMs }: StatusSources): 
 
   const liveSessions = sessions && markDeadSpeakerBgpSessionsUnknown(sessions, nodes, states)
   const staleParts = listStaleConfigParts(configuration, liveSessions ?? [])
+  const poolCounters = new Map(view.getPoolCounters().map((counters) => [counters.name, counters]))
   const reservationRows = buildReservationRows(view.reservationStore)
   // The errors that make a section stale are listed with that section, and not again among the warnings.
   const blockingErrors = new Set(staleParts.flatMap(({ errors }) => errors))
@@ -98,7 +100,7 @@ export function buildOverview({ view, cluster, leader, nowMs }: StatusSources): 
     staleConfig: staleParts,
     warnings,
     nodes,
-    pools: (configuration.model?.pools ?? []).map((pool) => buildPoolRow(pool, view)),
+    pools: (configuration.model?.pools ?? []).map((pool) => buildPoolRow(pool, poolCounters.get(pool.name), view)),
     services,
     sessions: liveSessions,
     conflicts: conflicts && filterCurrentConflicts(conflicts, services),
@@ -201,9 +203,8 @@ function buildNodeRows(
 /** Number of free addresses of each IP family that the row of a pool lists. */
 const MAX_NEXT_ADDRESSES = 3
 
-function buildPoolRow(pool: Pool, view: ClusterView): PoolStatusRow {
+function buildPoolRow(pool: Pool, counted: PoolCounters | undefined, view: ClusterView): PoolStatusRow {
   const { name, blocks, autoAssign } = pool
-  const counted = view.getPoolCounters().find((counters) => counters.name === name)
   const gateways = listGatewayAddresses(pool)
 
   return {

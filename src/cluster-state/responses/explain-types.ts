@@ -5,6 +5,7 @@ import type { ExplainResponse, ExplainStep } from '../../diagnostics/explain-res
 import type { ObjectLabel } from '../../diagnostics/finding.ts'
 import type { ServiceAnnouncer, ServiceStatusRow, StatusResponse } from '../../diagnostics/status-response.ts'
 import type { RecentLogBuffer } from '../../server/recent-log-buffer.ts'
+import type { StatusWithSymptoms } from './status-and-doctor-responses.ts'
 import type { StatusSources } from './status-sources.ts'
 
 /**
@@ -21,6 +22,8 @@ export type ExplainInputs = Pick<
   Readonly<{
     history: Pick<RecentLogBuffer, 'findEntries'>
     explainProbe?: AddressProbeExplainer | null
+    /** The status of these sources, if the caller has computed it already. */
+    known?: StatusWithSymptoms | undefined
   }>
 
 /** The data sources that `metallb explain` uses, together with the cluster status computed from them. */

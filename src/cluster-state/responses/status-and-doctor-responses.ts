@@ -22,9 +22,14 @@ import { addBackendFindings, findIneffectiveSettings, listLocalServices } from '
 import { addRemediation, selectNotAnnouncedEntries } from './service-remediation.ts'
 import type { StatusSources } from './status-sources.ts'
 
-/** Builds the cluster status that `metallb status`, `metallb get` and the UI show. */
-export async function buildStatusResponse(sources: StatusSources): Promise<StatusResponse> {
-  const { status } = await buildStatusWithSymptoms(sources)
+export type StatusWithSymptoms = Pick<FullSnapshot, 'backends'> & Readonly<{ status: StatusResponse }>
+
+/**
+ * Builds the cluster status that `metallb status`, `metallb get` and the UI show. A caller that already has the result
+ * of `buildStatusWithSymptoms` for these sources passes it as `known`.
+ */
+export async function buildStatusResponse(sources: StatusSources, known?: StatusWithSymptoms): Promise<StatusResponse> {
+  const { status } = known ?? (await buildStatusWithSymptoms(sources))
 
   const mentions = status.findings.flatMap((finding) =>
     getAffectedObjectNames(finding, 'Service').map((key) => ({ key, finding })),
@@ -44,9 +49,7 @@ export async function buildStatusResponse(sources: StatusSources): Promise<Statu
  * of its own condition, even if a finding names a root cause. `backends` holds the results of the Pod checks, after the
  * optional features have revised them.
  */
-export async function buildStatusWithSymptoms(
-  sources: StatusSources,
-): Promise<Pick<FullSnapshot, 'backends'> & Readonly<{ status: StatusResponse }>> {
+export async function buildStatusWithSymptoms(sources: StatusSources): Promise<StatusWithSymptoms> {
   const { overview, findings, checks, backends } = await collectFindings(sources)
   return { status: { ...overview, findings, unchecked: listUnknownReasons(checks), ...listCaveats(checks) }, backends }
 }
@@ -80,7 +83,7 @@ async function collectFindings(sources: StatusSources) {
     notAnnounced,
     serviceObjects: Array.from(view.services.values(), ({ object }) => object),
     localServices: listLocalServices(view),
-    mayBgpBeSampled: mayBgpStatusesBeSampled(overview),
+    mayBgpBeSampled: sources.isBgpSampled ?? mayBgpStatusesBeSampled(overview),
     unconfirmedServices: view.listUnconfirmedServices(),
     controllerFindings: view.getFindings(),
     ineffectiveSettings: findIneffectiveSettings(view),

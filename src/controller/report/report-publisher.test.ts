@@ -6,6 +6,7 @@ import { SimClock } from '../../../test/framework/fake/clock.ts'
 import { MemoryApiServer } from '../../../test/framework/fake/memory-api-server.ts'
 import {
   CONTROLLER_REPORT_KEY,
+  MAX_LIST_ITEMS,
   parseControllerReport,
   REPORT_INTERVAL_MS,
 } from '../../cluster-state/controller-report.ts'
@@ -78,6 +79,34 @@ test('publishReports writes a changed BGPPeer without new lookups, and ignores o
   apply(buildCoreObject('Node', 'node-1', {}, { namespace: '' }))
   await clock.advance(4000)
   assert.deepEqual([state.lookups, texts.length], [1, 2])
+})
+
+function buildClusterIp(name: string, externalIPs: readonly string[]) {
+  return buildCoreObject('Service', name, { spec: { ports: [{ port: 80 }], externalIPs } }, { namespace: 'shop' })
+}
+
+test('publishReports names a ClusterIP Service for as long as it has externalIPs', async (t) => {
+  const { clock, texts, apply, readLatest } = await startPublisher(t)
+  apply(buildClusterIp('plain', []))
+  await clock.advance(2000)
+  assert.deepEqual([readLatest()?.diagnosedOtherTypes, texts.length], [[], 1])
+
+  apply(buildClusterIp('web', ['192.0.2.1']))
+  await clock.advance(2000)
+  assert.deepEqual(readLatest()?.diagnosedOtherTypes, ['shop/web'])
+
+  apply(buildClusterIp('web', []))
+  await clock.advance(2000)
+  assert.deepEqual(readLatest()?.diagnosedOtherTypes, [])
+})
+
+test('publishReports names no Service with externalIPs if it cannot name all', async (t) => {
+  const { clock, apply, readLatest } = await startPublisher(t)
+
+  apply(...Array.from({ length: MAX_LIST_ITEMS + 1 }, (_, index) => buildClusterIp(`web-${index}`, ['192.0.2.1'])))
+  await clock.advance(2000)
+
+  assert.equal(readLatest()?.diagnosedOtherTypes, null)
 })
 
 test('publishReports soon corrects a failed webhook probe, and backs off while it keeps failing', async (t) => {

@@ -11,7 +11,13 @@ import { RetryErrorLogger } from '../../daemon/retry-error-logger.ts'
 import { type KubeApi, KubeError } from '../../kube/api.ts'
 import { type Clock, sleep } from '../../lib/clock.ts'
 import type { Log } from '../../lib/log.ts'
-import { buildControllerReport, type ReportLookups, type ReportSources, runReportLookups } from './report-builder.ts'
+import {
+  buildControllerReport,
+  listDiagnosedOtherTypes,
+  type ReportLookups,
+  type ReportSources,
+  runReportLookups,
+} from './report-builder.ts'
 
 export type ReportPublisherOptions = ReportSources &
   Readonly<{ api: Pick<KubeApi, 'request'>; namespace: string; mayWrite(): boolean; clock: Clock; log: Log }>
@@ -107,7 +113,14 @@ class ReportWriter {
     const { view, certificate, mayWrite } = this.#options
     const controlPlane = await view.readControlPlane?.(CONTROL_PLANE_INTERVAL_MS)
     // Each reload of the configuration creates a new list of problems, so its identity reveals any changed object.
-    const inputs = [lookups, controlPlane, view.configuration.problems, certificate()?.endMs, view.getFindings()]
+    const inputs = [
+      lookups,
+      controlPlane,
+      view.configuration.problems,
+      certificate()?.endMs,
+      view.getFindings(),
+      listDiagnosedOtherTypes(view)?.join(),
+    ]
     const isUnchanged = inputs.every((input, index) => input === this.#writtenInputs[index])
     if (!mayWrite() || isUnchanged) return true
 

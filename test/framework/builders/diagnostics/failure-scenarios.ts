@@ -10,9 +10,15 @@ import {
   buildDoctorResponse,
   buildStatusResponse,
 } from '../../../../src/cluster-state/responses/status-and-doctor-responses.ts'
+import type { StatusSources } from '../../../../src/cluster-state/responses/status-sources.ts'
+import { ServiceCache } from '../../../../src/cluster-state/service-cache.ts'
 import { type ClusterFacts } from '../../../../src/diagnostics/cluster-facts.ts'
 import { type Finding, layOutFinding, needsAttention } from '../../../../src/diagnostics/finding.ts'
-import { type BgpSessionStatusRow, isServiceUnhealthy } from '../../../../src/diagnostics/status-response.ts'
+import {
+  type BgpSessionStatusRow,
+  isServiceUnhealthy,
+  type ServiceStatusRow,
+} from '../../../../src/diagnostics/status-response.ts'
 import type { KubeObject } from '../../../../src/lib/kube-object.ts'
 import { parseConfigurationState } from '../../../../src/model/configuration-state.ts'
 import { buildNoSessionStatus } from '../../../../src/plan/not-announced-reason.ts'
@@ -216,6 +222,15 @@ function buildFacts(scenarios: readonly FailureScenario[]): ClusterFacts {
   }
 }
 
+/** Builds the row of a Service as `get svc/NAME` does, which knows no other Service. */
+async function buildRowAlone(sources: StatusSources, key: string): Promise<ServiceStatusRow | undefined> {
+  const services = new ServiceCache({ classes: [], fillDefaults: true })
+  services.onEvent({ type: 'applied', object: sources.view.services.get(key)?.object ?? assert.fail(key) })
+
+  const status = await buildStatusResponse({ ...sources, view: { ...sources.view, services } })
+  return status.services[0]
+}
+
 /**
  * Runs `status`, `doctor`, and `explain` for every object, asserts that their findings agree, and returns the findings.
  */
@@ -240,6 +255,7 @@ export async function assertCommandsAgree(scenarios: readonly FailureScenario[])
   const explanations = await Promise.all(
     subjects.map(([kind = '', name = '']) => explain(sources, { kind, name, nowMs: 0 })),
   )
+  for (const row of status.services) assert.deepEqual(await buildRowAlone(sources, row.service), row)
   await controller.stop()
 
   const printed = [renderClusterStatus(status, LAYOUT), renderDoctorReport(doctor, LAYOUT)]
