@@ -44,6 +44,14 @@ for (const path of PATHS) {
     }
   })
 
+  test(`${path} allows user namespaces before it runs a tier of the tests`, () => {
+    for (const job of jobs) {
+      const commands = job.steps?.flatMap(({ run }) => run ?? []) ?? []
+      const firstTier = commands.findIndex((command) => /^make test(?:-integration|-all|-matrix)?$/.test(command))
+      if (firstTier !== -1) assert.equal(commands[firstTier - 1], 'make allow-user-namespaces')
+    }
+  })
+
   test(`${path} grants write permissions only to jobs that install no npm packages`, () => {
     const writers = jobs.filter(({ permissions = {} }) => Object.values(permissions).includes('write'))
     const commands = writers.flatMap((job) => job.steps ?? []).flatMap(({ run }) => run ?? [])
