@@ -106,12 +106,17 @@ else
 endif
 
 ##@ Build
-.PHONY: setup prepare build image image-debug cli clean
+.PHONY: setup prepare allow-user-namespaces build image image-debug cli clean
 
 setup: packages-test native ## Install what make test needs, and build the native addon
 
 prepare: packages-integration native ## Install and build what make test-all needs
 	@node tools/test/prepare-tests.ts
+
+# The setting applies to the whole machine, so no other target depends on this one. Other kernels do not have it.
+USERNS_RESTRICTION := /proc/sys/kernel/apparmor_restrict_unprivileged_userns
+allow-user-namespaces: ## Lift Ubuntu's restriction of user namespaces until the next boot (needs root)
+	@if [ -e $(USERNS_RESTRICTION) ]; then echo 0 >$(USERNS_RESTRICTION); fi
 
 build: native ## Build dist/: the bundle, its native addon and a launcher
 	@node tools/build/bundle.ts
