@@ -6,6 +6,8 @@
 import { fstatSync } from 'node:fs'
 import { Worker } from 'node:worker_threads'
 
+type WorkerData = Readonly<{ state: Int32Array; cells: typeof CELLS }>
+
 /** The indexes in `shared`. A thread may write to the terminal only while it holds the lock. */
 const CELLS = { lock: 0, lineLength: 1 } as const
 const shared = new Int32Array(new SharedArrayBuffer(2 * Int32Array.BYTES_PER_ELEMENT))
@@ -19,8 +21,8 @@ export function startProgress(): void {
   const { stdout, stderr } = process
   if (!stderr.isTTY) return
 
-  const source = `(${String(drawProgress)})(require('node:worker_threads').workerData)`
-  const worker = new Worker(source, { eval: true, workerData: { shared, cells: CELLS } })
+  const workerData: WorkerData = { state: shared, cells: CELLS }
+  const worker = new Worker(`(${String(drawProgress)})()`, { eval: true, workerData })
   // A closed terminal ends the worker, and must not end the command.
   worker.on('error', () => {}).unref()
 
@@ -64,7 +66,8 @@ function hideOnWrite(stream: NodeJS.WriteStream, mayResumeAfter: (text: string) 
 }
 
 /** Redraws the line each second. The worker runs this function from its source text, so it can use nothing around it. */
-function drawProgress({ shared: state, cells }: Readonly<{ shared: Int32Array; cells: typeof CELLS }>): void {
+function drawProgress(): void {
+  const { state, cells }: WorkerData = process.getBuiltinModule('node:worker_threads').workerData
   const { writeSync } = process.getBuiltinModule('node:fs')
   const stderrFd = 2
 
