@@ -106,6 +106,13 @@ const ERROR_CASES: readonly Readonly<{ name: string; text: string; code: string;
       message: /^This is not valid YAML: tabs are not allowed as indentation\.$/,
     },
     {
+      name: 'no-break spaces as indentation',
+      text: 'a:\n\u00a0 b: 1',
+      code: 'notYaml',
+      offset: 3,
+      message: /^This line is indented with a no-break space \(U\+00A0\)/,
+    },
+    {
       name: 'an unclosed bracket',
       text: 'a: [1, 2',
       code: 'notYaml',

@@ -66,6 +66,13 @@ const ENCODINGS: readonly FileCase[] = [
 const DOCUMENTS: readonly FileCase[] = [
   { name: 'a pool and a Service', input: `${POOL}---\n${SERVICE}` },
   { name: 'a comment after the document separator', input: `--- # a\n${POOL}` },
+  { name: 'a no-break space after the document separator', input: `${POOL}---\u00a0\n${OTHER_POOL}` },
+  {
+    name: 'no-break spaces as indentation',
+    input: POOL.replace('\n  ', '\n\u00a0\u00a0'),
+    codes: ['notYaml'],
+    isRefused: true,
+  },
   { name: 'end markers before separators', input: `${POOL}...\n# a\n---\n${OTHER_POOL}...\n` },
   { name: 'an object after an end marker', input: `${POOL}...\n${OTHER_POOL}`, codes: ['notYaml'] },
   { name: 'an object on the line of its separator', input: `${POOL}--- {a: b}\n`, codes: ['notYaml'], isRefused: true },
