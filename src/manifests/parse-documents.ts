@@ -61,7 +61,7 @@ export function* splitDocuments(text: string): Generator<TextRange> {
   let isJsonStream = JSON_START_PATTERN.test(text)
 
   // `}{"a` cannot occur within one JSON value: in a string, the quote would end it, and no letter may follow a string.
-  for (const separator of text.matchAll(/^---[ \t]*(?:#.*)?(?:\r?\n|$)|\}\s*(?=\{\s*"\w)/gm)) {
+  for (const separator of text.matchAll(/^---[^\S\r\n]*(?:#.*)?(?:\r?\n|$)|\}\s*(?=\{\s*"\w)/gm)) {
     const isBetweenObjects = separator[0].startsWith('}')
     isJsonStream &&= isBetweenObjects
     if (isBetweenObjects && !isJsonStream) continue

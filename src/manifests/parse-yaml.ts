@@ -33,8 +33,8 @@ const OPTIONS = {
  * document share `aliases`.
  */
 export function parseYamlDocument(text: string, aliases = createAliasState()): YamlParseResult {
-  const directive = checkForDirective(text)
-  if (directive) return { value: null, diagnostics: [directive], contents: null }
+  const lineError = checkForDirective(text) ?? checkForNoBreakSpace(text)
+  if (lineError) return { value: null, diagnostics: [lineError], contents: null }
 
   const stackTraceLimit = Error.stackTraceLimit
   // The library creates an Error for each syntax error, up to one per character. Capturing their stack traces would
@@ -93,6 +93,13 @@ function compose(text: string): Composed {
 function checkForDirective(text: string): TextDiagnostic | undefined {
   const offset = text.search(/^%/m)
   const message = 'kubectl does not support YAML directives (lines that start with %). Remove this line.'
+  return offset < 0 ? undefined : createError('notYaml', message, offset)
+}
+
+/** Returns an error for indentation that was copied from a web page. YAML would read it as a part of a top-level key. */
+function checkForNoBreakSpace(text: string): TextDiagnostic | undefined {
+  const offset = text.search(/^ ?\u00a0/m)
+  const message = 'This line is indented with a no-break space (U+00A0). Replace all of them with ordinary spaces.'
   return offset < 0 ? undefined : createError('notYaml', message, offset)
 }
 
