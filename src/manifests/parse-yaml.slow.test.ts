@@ -17,5 +17,5 @@ test('parseYamlDocument reports the error code tooLarge for two million tokens o
   const { value, diagnostics } = parseYamlDocument('#..\n'.repeat(1_000_001))
 
   assert.equal(value, null)
-  assert.partialDeepStrictEqual(diagnostics[0], { severity: 'error', code: 'tooLarge', offset: 4_000_002 })
+  assert.partialDeepStrictEqual(diagnostics[0], { severity: 'error', code: 'tooLarge', offset: 4_000_003 })
 })

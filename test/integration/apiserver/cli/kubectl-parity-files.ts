@@ -85,6 +85,12 @@ const DOCUMENTS: readonly FileCase[] = [
     name: 'JSON objects with nothing between them',
     input: JSON_POOLS.map((pool) => JSON.stringify(pool, null, 2)).join(''),
   },
+  {
+    name: 'flow style, as `kubectl get -o kyaml` prints it',
+    input: `---\n${JSON.stringify(buildPool('a'), null, 2)
+      .replaceAll(/"(\w+)":/g, '$1:')
+      .replaceAll(/(["\]}])\n/g, '$1,\n')}\n`,
+  },
   { name: 'JSON before YAML', input: `${JSON.stringify(buildPool('a'))}\n---\n${OTHER_POOL}` },
   { name: 'a JSON array of objects', input: JSON.stringify(JSON_POOLS), codes: ['notAnObject'], isRefused: true },
   {
