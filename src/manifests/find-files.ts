@@ -8,7 +8,7 @@ import { describeFileError } from './store/errors.ts'
 
 /**
  * Maximum size of a manifest file; larger files are rejected without being read. The export of 10,000 Services with
- * 50,000 Pods has about 100 MB as JSON.
+ * 50,000 Pods has at least 68 MB as JSON, and more with labels and annotations.
  */
 export const MAX_MANIFEST_BYTES = 256 * 1024 * 1024
 /**
