@@ -31,7 +31,7 @@ import type { Log } from '../../lib/log.ts'
 import { DirectoryWatcher } from './directory-watcher.ts'
 import { type DirectoryErrorDetails, describeFileError, runFileWriteWrappingErrors } from './errors.ts'
 import { EventFileStore } from './event-files.ts'
-import { ManifestCache, type ObjectChanges } from './manifest-cache.ts'
+import { ManifestCache } from './manifest-cache.ts'
 import { StatusFileStore } from './status-files.ts'
 import { applyStatusOverlay, StatusOverlay, type WrittenStatus } from './status-overlay.ts'
 
@@ -73,10 +73,7 @@ class DirectoryStore implements ObjectSource, StatusAndEventSink {
    * Status changes are not debounced. The controller writes whole files, and an address that it removed from a Service
    * must stop being announced promptly.
    */
-  readonly #statusWatcher = new DirectoryWatcher(() => {
-    this.#needsStatusReload = true
-    this.#loop.trigger()
-  })
+  readonly #statusWatcher = new DirectoryWatcher(() => this.#loop.trigger())
   readonly #manifests: ManifestCache
   readonly #files: StatusFileStore
   readonly #statuses: StatusOverlay
@@ -89,7 +86,6 @@ class DirectoryStore implements ObjectSource, StatusAndEventSink {
   #isSwept = false
   /** Whether the manifests have changed and the debounce delay has elapsed. */
   #needsManifestReload = false
-  #needsStatusReload = false
   #debounce: { timer: Timer; sinceMs: number } | null = null
 
   constructor(dir: string, options: DirectoryStoreOptions) {
@@ -121,7 +117,6 @@ class DirectoryStore implements ObjectSource, StatusAndEventSink {
   }
 
   async refresh(): Promise<void> {
-    this.#needsStatusReload = true
     this.#reloadNow()
     await this.#loop.idle()
   }
@@ -179,34 +174,23 @@ class DirectoryStore implements ObjectSource, StatusAndEventSink {
 
   /** Reads what has changed on disk, and tells the listener. It yields at points where it may be interrupted. */
   *#sync(): Generator<void> {
-    const changed = this.#needsManifestReload ? yield* this.#readManifests() : null
+    if (this.#needsManifestReload) {
+      this.#needsManifestReload = false
+      yield* this.#readManifests()
+    }
 
     // Watch `.status` itself and the folders in it before reading them, so that no change is missed. `sweep` then closes
     // the watches of all other directories.
     this.#statusWatcher.add(this.#files.root)
     for (const folder of this.#statuses.folders) this.#statusWatcher.add(join(this.#files.root, folder))
-    const haveWatchesChanged = this.#statusWatcher.sweep()
-
-    // While the statuses stay the same, only the objects of the changed manifests need to be compared.
-    const isManifestChangeOnly = changed && !haveWatchesChanged && !this.#needsStatusReload
-    const changes = isManifestChangeOnly ? changed : yield* this.#readStatuses()
-    this.#publish(yield* this.#takeChanges(changes))
-  }
-
-  /** Reloads the status files, and returns all objects, because any of them may have changed. */
-  *#readStatuses(): Generator<void, ObjectChanges> {
-    this.#needsStatusReload = false
     yield* this.#statuses.refresh()
+    this.#statusWatcher.sweep()
 
-    const retentionRecords = this.#statuses
-      .listRetentionRecords()
-      .map((object) => ({ key: getObjectKey(object), object }))
-    return { keys: [...this.#delivered.keys()], entries: [...this.#manifests.objects.entries, ...retentionRecords] }
+    const changes = yield* this.#takeChanges()
+    this.#publish(changes)
   }
 
-  *#readManifests(): Generator<void, ObjectChanges> {
-    this.#needsManifestReload = false
-
+  *#readManifests(): Generator<void> {
     const root = resolve(this.#dir)
     try {
       this.#manifestWatcher.add(dirname(root), basename(root))
@@ -214,22 +198,24 @@ class DirectoryStore implements ObjectSource, StatusAndEventSink {
       // The parent directory's watch is needed only to notice that the whole directory was replaced.
     }
 
-    const changes = yield* this.#manifests.refresh()
+    yield* this.#manifests.refresh()
     this.#manifestWatcher.sweep()
-    return changes
   }
 
   /**
    * Returns the events that bring the listener up to date with the current objects, and records those objects as
    * delivered. Yields at points where it may be interrupted.
    */
-  *#takeChanges({ keys, entries }: ObjectChanges): Generator<void, ObjectWatchEvent[]> {
-    const existingKeys = new Set(entries.map(({ key }) => key))
+  *#takeChanges(): Generator<void, ObjectWatchEvent[]> {
+    const retentionRecords = this.#statuses
+      .listRetentionRecords()
+      .map((object) => ({ key: getObjectKey(object), object }))
+    const entries = [...this.#manifests.objects.entries, ...retentionRecords]
+    const keys = new Set(entries.map(({ key }) => key))
 
     const events: ObjectWatchEvent[] = []
-    for (const key of keys) {
-      const object = this.#delivered.get(key)?.object
-      if (!object || existingKeys.has(key)) continue
+    for (const [key, { object }] of this.#delivered) {
+      if (keys.has(key)) continue
       this.#delivered.delete(key)
       events.push({ type: 'deleted', object })
     }
@@ -286,7 +272,7 @@ class DirectoryStore implements ObjectSource, StatusAndEventSink {
     const readErrors = this.#manifests.readErrors
       .values()
       .map((message) => createProblemWithoutObject('error', 'unreadable', message))
-    return [...readErrors, ...this.#manifests.problems, ...this.#statuses.listProblems()]
+    return [...readErrors, ...this.#manifests.objects.problems, ...this.#statuses.listProblems()]
   }
 
   /**

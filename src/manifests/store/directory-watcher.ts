@@ -12,7 +12,6 @@ export class DirectoryWatcher {
   readonly #watches = new Map<string, ActiveWatch>()
   readonly #wanted = new Set<string>()
   readonly #onChange: () => void
-  #haveWatchesChanged = false
 
   /** Creates a watcher that calls `onChange` for every change notification. */
   constructor(onChange: () => void) {
@@ -39,24 +38,17 @@ export class DirectoryWatcher {
       })
       watcher.on('error', this.#onChange)
       this.#watches.set(dir, { id, watcher })
-      this.#haveWatchesChanged = true
     } catch (thrown) {
       throw createFileWatchError(dir, thrown)
     }
   }
 
-  /**
-   * Closes the watches that have not been added again since the previous call. Returns whether a watch was opened or
-   * closed since then, in which case a change may have caused no notification.
-   */
-  sweep(): boolean {
-    const unwanted = [...this.#watches.keys()].filter((dir) => !this.#wanted.has(dir))
-    for (const dir of unwanted) this.#close(dir)
+  /** Closes the watches that have not been added again since the previous call. */
+  sweep(): void {
+    for (const dir of this.#watches.keys()) {
+      if (!this.#wanted.has(dir)) this.#close(dir)
+    }
     this.#wanted.clear()
-
-    const haveChanged = this.#haveWatchesChanged || unwanted.length > 0
-    this.#haveWatchesChanged = false
-    return haveChanged
   }
 
   close(): void {

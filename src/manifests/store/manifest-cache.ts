@@ -4,9 +4,7 @@
  * last known good objects.
  */
 import { sep } from 'node:path'
-import type { Problem } from '../../lib/config-problem.ts'
 import { getErrorCode, OperationalError } from '../../lib/errors.ts'
-import { getObjectRefKey, type KubeObject } from '../../lib/kube-object.ts'
 import { comparePaths, type FileReadResult, readFileIfChanged, walkManifestFiles } from '../find-files.ts'
 import { isKindReadByMetallb } from '../kinds.ts'
 import { type ManifestObjects, mergeManifestFiles } from '../merge-objects.ts'
@@ -25,33 +23,20 @@ type ManifestCacheOptions = Readonly<{ root: string; namespace: string; watcher:
 /** Editors and atomic writes use hidden names for their copies, which a daemon must not act on. */
 const isHidden = (name: string): boolean => name.startsWith('.')
 
-/** The current version of some objects, which is null if it is invalid. Each of `keys` without an entry is deleted. */
-export type ObjectChanges = Readonly<{
-  keys: Iterable<string>
-  entries: readonly Readonly<{ key: string; object: KubeObject | null }>[]
-}>
-
 /** Caches the parsed manifest files of a directory and reloads those that change. */
 export class ManifestCache {
   readonly #options: ManifestCacheOptions
   readonly #files = new Map<string, CachedFile>()
   /** Error messages, by path, for directories that cannot be read or watched. */
   readonly #readErrors = new Map<string, string>()
-  #problems: readonly Problem[] = []
-  #objects: ManifestObjects | null = null
+  #objects = mergeManifestFiles([])
 
   constructor(options: ManifestCacheOptions) {
     this.#options = options
   }
 
-  /** The objects of all files, which are merged on demand. */
   get objects(): ManifestObjects {
-    this.#objects ??= mergeManifestFiles(this.#listFiles())
     return this.#objects
-  }
-
-  get problems(): readonly Problem[] {
-    return this.#problems
   }
 
   get readErrors(): ReadonlyMap<string, string> {
@@ -63,40 +48,28 @@ export class ManifestCache {
     return this.#readErrors.size === 0 && !this.#files.values().some(({ file }) => file.broken)
   }
 
-  /** Reloads the files that have changed on disk, and returns the objects that may have changed. */
-  *refresh(): Generator<void, ObjectChanges> {
+  /** Reloads the files that have changed on disk. */
+  *refresh(): Generator<void> {
     const paths = yield* this.#scanAndWatch()
-    const before = new Set(this.#files.values())
 
+    let isChanged = false
     for (const path of this.#files.keys()) {
-      if (!paths.has(path) && !this.#isUnderUnreadablePath(path)) this.#files.delete(path)
+      if (paths.has(path) || this.#isUnderUnreadablePath(path)) continue
+      this.#files.delete(path)
+      isChanged = true
     }
 
     for (const path of paths) {
       const cached = yield* this.#read(path, this.#files.get(path))
+      if (cached === this.#files.get(path)) continue
+      isChanged = true
       if (cached) this.#files.set(path, cached)
       else this.#files.delete(path)
     }
 
-    const changedFiles = [...before.symmetricDifference(new Set(this.#files.values()))]
-    if (changedFiles.length > 0) this.#objects = null
-
-    // Only the objects of the changed files are merged, and the known duplicates, so that their problems remain.
-    const changedKeys = changedFiles.flatMap(({ file }) => file.entries.map(({ key }) => key))
-    const keys = new Set([...changedKeys, ...this.#problems.map(({ object }) => getObjectRefKey(object))])
-    const files = this.#listFiles().map((file) => ({
-      ...file,
-      entries: file.entries.filter(({ key }) => keys.has(key)),
-    }))
-    const { entries, problems } = mergeManifestFiles(files)
-
-    this.#problems = problems
-    return { keys, entries }
-  }
-
-  #listFiles(): readonly ManifestFile[] {
+    if (!isChanged) return
     const files = Array.from(this.#files.values(), ({ file }) => file)
-    return files.toSorted((a, b) => comparePaths(a.file, b.file))
+    this.#objects = mergeManifestFiles(files.toSorted((a, b) => comparePaths(a.file, b.file)))
   }
 
   /** Reports whether a path lies in a directory that cannot be read, in which case the file may still exist. */
