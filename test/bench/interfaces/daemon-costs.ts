@@ -46,8 +46,10 @@ const IDLE_INTERVAL_MS = 300
 const IDLE_CPU_MS = 15
 /** The controller writes the counters of its pools and the last valid configuration up to a second after a change. */
 const WRITE_DELAY_MS = 1100
-const CHEAP_CHANGES = 50
-const EXPENSIVE_CHANGES = 3
+/** A change is measured in several batches, because background work can cost more than a whole batch. */
+const BATCHES = 5
+const CHEAP_BATCH_SIZE = 20
+const PROFILED_RELOADS = 3
 const CLIENTS = 8
 const POOL_PATH = `/apis/metallb.io/v1beta1/namespaces/${METALLB_NAMESPACE}/ipaddresspools/pool-0`
 
@@ -125,27 +127,31 @@ async function measureChanges(client: ApiClient, daemons: Daemons): Promise<Chan
   // Each daemon first finishes the writes of its start.
   await sleep(WRITE_DELAY_MS)
   return {
-    namespace: (await measureChange(daemons, CHEAP_CHANGES, createNamespace)).controller,
-    nodeLabel: await measureChange(daemons, CHEAP_CHANGES, labelNode),
-    reload: await measureChange(daemons, EXPENSIVE_CHANGES, labelPool),
-    webhook: (await measureChange(daemons, EXPENSIVE_CHANGES, shrinkPool)).controller,
+    namespace: (await measureChange(daemons, CHEAP_BATCH_SIZE, createNamespace)).controller,
+    nodeLabel: await measureChange(daemons, CHEAP_BATCH_SIZE, labelNode),
+    reload: await measureChange(daemons, 1, labelPool),
+    webhook: (await measureChange(daemons, 1, shrinkPool)).controller,
   }
 }
 
-/** Makes a change `count` times in a row, and returns the mean CPU time of each daemon until it is idle again. */
+/** Makes a change in batches, and returns each daemon's CPU time for one change in its median batch. */
 async function measureChange(
   daemons: Daemons,
-  count: number,
+  batchSize: number,
   change: (round: number) => Promise<unknown>,
 ): Promise<ByDaemon<number>> {
   await waitUntilIdle(daemons)
-  const before = readCpuMs(daemons)
 
-  for (let round = 0; round < count; round++) await change(round)
-  await waitUntilIdle(daemons)
+  const costs: ByDaemon<number>[] = []
+  for (let batch = 0; batch < BATCHES; batch++) {
+    const before = readCpuMs(daemons)
+    for (let index = 0; index < batchSize; index++) await change(batch * batchSize + index)
+    await waitUntilIdle(daemons)
 
-  const after = readCpuMs(daemons)
-  return mapDaemons((name) => (after[name] - before[name]) / count)
+    const after = readCpuMs(daemons)
+    costs.push(mapDaemons((name) => (after[name] - before[name]) / batchSize))
+  }
+  return mapDaemons((name) => median(costs.map((cost) => cost[name])))
 }
 
 async function createWorkloads(client: ApiClient, objects: readonly ShapeObject[]): Promise<void> {
@@ -163,7 +169,7 @@ async function profileReloads(client: ApiClient, daemons: Daemons): Promise<ByDa
   }
 
   const memoryKib: ByDaemon<number>[] = []
-  for (const round of repeat(EXPENSIVE_CHANGES, (index) => -index)) {
+  for (const round of repeat(PROFILED_RELOADS, (index) => -index)) {
     await sleep(WRITE_DELAY_MS)
     toggleProbes()
     await setLabel(client, POOL_PATH, round)
@@ -177,7 +183,7 @@ async function profileReloads(client: ApiClient, daemons: Daemons): Promise<ByDa
 
   return mapDaemons((name) => {
     const results = daemons[name].lines.filter(({ msg }) => msg === 'event loop probe')
-    if (results.length !== EXPENSIVE_CHANGES) {
+    if (results.length !== PROFILED_RELOADS) {
       throw new Error(`a probe did not report: ${daemons[name].formatLogTail()}`)
     }
 
