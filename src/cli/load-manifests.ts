@@ -7,10 +7,11 @@
 
 import { basename, dirname, join, normalize } from 'node:path'
 import type { Problem } from '../lib/config-problem.ts'
+import { runToCompletion } from '../lib/steps.ts'
 import { getNestedList, isRecord } from '../lib/unstructured.ts'
 import { comparePaths } from '../manifests/find-files.ts'
 import { isKindReadByMetallb } from '../manifests/kinds.ts'
-import { parseFirstDocument, runToCompletion } from '../manifests/parse-documents.ts'
+import { parseFirstDocument } from '../manifests/parse-documents.ts'
 import {
   createUnreadableManifest,
   type ManifestFile,

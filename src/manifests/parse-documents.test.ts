@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { parseDocument, parseFirstDocument, runToCompletion } from './parse-documents.ts'
+import { runToCompletion } from '../lib/steps.ts'
+import { parseDocument, parseFirstDocument } from './parse-documents.ts'
 import { parseYamlDocument } from './parse-yaml.ts'
 
 const FIRST_DOCUMENT_CASES = [

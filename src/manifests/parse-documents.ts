@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Turns the bytes of a manifest or a kubeconfig into JSON values, as kubectl does. */
 import type { ParsedNode } from 'yaml'
+import { runToCompletion } from '../lib/steps.ts'
 import { isRecord, tryParseJson } from '../lib/unstructured.ts'
 import { decodeManifestText } from './decode-text.ts'
 import { parseYamlDocument } from './parse-yaml.ts'
@@ -39,14 +40,6 @@ export function parseFirstDocument(
     if (diagnostics[0]) return fail(diagnostics[0], start)
   }
   return { ok: true, value: null }
-}
-
-/** Runs a parser without pauses. The parsers are generators, so that a daemon can do other work between their steps. */
-export function runToCompletion<T>(steps: Generator<void, T>): T {
-  for (;;) {
-    const step = steps.next()
-    if (step.done) return step.value
-  }
 }
 
 /** Matches the start of a JSON object. */

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { runToCompletion } from './parse-documents.ts'
+import { runToCompletion } from '../lib/steps.ts'
 import { parseManifestFile } from './parse-manifest.ts'
 
 const OPTIONS = { namespace: 'metallb-system', allowForeignDocuments: true }
