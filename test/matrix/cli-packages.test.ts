@@ -34,9 +34,20 @@ const PACKAGES: readonly Readonly<{ kind: string; directory: string; extension?:
   // npm leaves out the history, so this installation does not know its commit.
   ...(IS_LINUX ? [{ kind: 'installation from Git', directory: join(home, 'git/bin'), build: VERSION }] : []),
 ]
+/** The only objects of the stand-in, by their resource. The ServiceAccount marks the namespace as an installation. */
+const OBJECTS: Readonly<Record<string, object>> = {
+  nodes: { metadata: { name: 'node-1' } },
+  serviceaccounts: {
+    metadata: { name: 'controller', labels: { app: 'metallb', 'app.kubernetes.io/name': 'metallb' } },
+  },
+}
 const server = createServer(({ url = '' }, response) => {
-  const items = url.startsWith('/api/v1/nodes') ? [{ metadata: { name: 'node-1' } }] : []
-  response.end(JSON.stringify({ metadata: { resourceVersion: '1' }, items }))
+  const resource = url.split('?')[0]?.split('/').at(-1) ?? ''
+  const object = OBJECTS[resource]
+
+  const isList = resource.endsWith('s')
+  if (isList) response.end(JSON.stringify({ metadata: { resourceVersion: '1' }, items: object ? [object] : [] }))
+  else response.writeHead(404).end()
 })
 
 before(async () => {
@@ -132,8 +143,8 @@ for (const { kind, directory, extension = '', build = CURRENT_BUILD } of PACKAGE
     const flags = '--kubeconfig kubeconfig --metallb-namespace metallb-system -o json'
     const { status, stdout, stderr } = await runInstalled('metallb', `status ${flags}`)
 
-    assert.deepEqual({ status, stderr }, { status: 1, stderr: '' })
-    assert.match(stdout, /"code": "noController"/)
+    assert.equal(status, 1, stderr)
+    assert.match(stdout, /"code": "noLeader"/)
   })
 
   test(`the ${kind} reports an unreachable API server with exit status 2`, async () => {
