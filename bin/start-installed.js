@@ -16,5 +16,6 @@ registerHooks({
   },
 })
 
-const { runCli } = await import('../src/cli/main.ts')
+// With a literal path, the linter would apply the sources' types to all other JavaScript files.
+const { runCli } = await import(import.meta.resolve('../src/cli/main.ts'))
 await runCli(process.argv)
