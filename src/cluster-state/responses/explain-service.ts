@@ -49,6 +49,8 @@ import { findFix, formatFix } from './suggest-fix.ts'
 export const PODS_STEP_TITLE = 'Pods'
 /** Maximum number of recent log entries included in an explanation. */
 const MAX_HISTORY_ENTRIES = 8
+/** Thousands of Services may share an address, and each concurrent request needs a connection of its own. */
+const MAX_CONCURRENT_FETCHES = 8
 /**
  * Faults of nodes and speakers. An edit of the Service or the configuration would only work around such a fault. The
  * finding about the fault says how to fix it.
@@ -229,8 +231,9 @@ async function readSharers({ key }: Service, context: ExplainContext) {
   const group = sharers.get(key)
   const unreadable = { ...context.view.unreadable }
 
-  await Promise.all(
-    (group ?? []).map(async ({ service }) => {
+  const remaining = (group ?? []).values()
+  const fetchRemaining = async () => {
+    for (const { service } of remaining) {
       const endpoints = await context.fetchEndpoints(service)
       if (endpoints) {
         sharers.set(service.key, { service, endpoints })
@@ -238,8 +241,9 @@ async function readSharers({ key }: Service, context: ExplainContext) {
         unreadable.EndpointSlice ??=
           'another Service shares the address, and the endpoints of that Service could not be read'
       }
-    }),
-  )
+    }
+  }
+  await Promise.all(Array.from({ length: MAX_CONCURRENT_FETCHES }, fetchRemaining))
 
   const sharingSteps = group ? [{ title: 'Shared address', facts: [buildFact('note', describeSharers(group))] }] : []
   return { sharers, sharingSteps, unreadable }
