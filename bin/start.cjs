@@ -29,9 +29,10 @@ function loadBundle(path, cacheName) {
   return bundle.exports
 }
 
-// V8 also rejects cached code that was compiled with other flags. The heap is already sized, so this flag can be reset.
-setFlagsFromString('--max-semi-space-size=0')
+// V8 also rejects cached code that was compiled with other flags. The heap is already sized, so these can be reset.
+setFlagsFromString('--min-semi-space-size=0 --max-semi-space-size=0')
 
-// CI jobs run these two commands often, and their start time is bounded, so they skip the daemons' bundle.
-if (['check', 'simulate'].includes(process.argv[2])) void loadBundle(CLI_BUNDLE, 'cli.cache').runCli(process.argv)
+// The start time of these commands is bounded, so they skip the daemons' bundle.
+const TIMED_COMMANDS = ['check', 'simulate', 'status', 'get', 'explain', 'doctor']
+if (TIMED_COMMANDS.includes(process.argv[2])) void loadBundle(CLI_BUNDLE, 'cli.cache').runCli(process.argv)
 else loadBundle('metallb.cjs', 'metallb.cache')

@@ -41,7 +41,8 @@ test('the bundle prints the version from package.json and the commit', () => {
 })
 
 const CACHED_BUNDLES = [
-  { command: 'status', count: 2 },
+  { command: 'drain', count: 2 },
+  { command: 'status', count: 1 },
   { command: 'check', count: 1 },
   { command: 'speaker', count: 1 },
 ]
@@ -66,6 +67,19 @@ for (const { command, count } of CACHED_BUNDLES) {
     )
   })
 }
+
+test('the bundle aligns a table by the display width of wide characters', () => {
+  const manifests = join(scratch, 'wide.json')
+  const metadata = { name: 'web', annotations: { 'metallb.io/address-pool': '本番' } }
+  const service = { apiVersion: 'v1', kind: 'Service', metadata, spec: { type: 'LoadBalancer', ports: [{ port: 80 }] } }
+  writeFileSync(manifests, JSON.stringify(service))
+  const args = ['simulate', join(ROOT, 'examples/basics'), manifests, '-o', 'table']
+
+  const { stdout } = spawnSync(LAUNCHER_PATH, args, { encoding: 'utf8' })
+
+  assert.match(stdout, /本番/)
+  assert.equal(stdout, spawnSync(join(ROOT, 'bin/metallb'), args, { encoding: 'utf8' }).stdout)
+})
 
 test('the bundle lists the controller and speaker commands in --help', () => {
   const help = execFileSync(LAUNCHER_PATH, ['--help'], { encoding: 'utf8' })

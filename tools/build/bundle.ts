@@ -33,6 +33,7 @@ export const CLI_EXECUTABLES = ['metallb', 'kubectl-metallb', 'kubectl_complete-
 const CLIENT_LIBRARY_BUNDLES = {
   '@kubernetes/client-node/dist/exec.js': 'kubernetes-exec.cjs',
   socks: 'socks.cjs',
+  'string-width': 'string-width.cjs',
 }
 const CLI_LAUNCHER = `#!/usr/bin/env node
 if (parseInt(process.versions.node) < ${MIN_NODE_VERSION}) {
@@ -41,6 +42,21 @@ if (parseInt(process.versions.node) < ${MIN_NODE_VERSION}) {
 }
 require('./main.cjs').runCli(process.argv);
 `
+
+/**
+ * Loads `string-width` only for a text that is not printable ASCII. Its Unicode tables take longer to set up than a
+ * command takes to read a small cluster, and an ES module in src/ cannot import it synchronously on demand.
+ */
+const LAZY_STRING_WIDTH: Plugin = {
+  name: 'lazy-string-width',
+  setup(plugin) {
+    const namespace = 'lazy'
+    const contents =
+      "export default (text) => (/^[ -~]*$/.test(text) ? text.length : require('string-width').default(text))"
+    plugin.onResolve({ filter: /^string-width$/, namespace: 'file' }, ({ path }) => ({ path, namespace }))
+    plugin.onLoad({ filter: /^/, namespace }, () => ({ contents, resolveDir: ROOT }))
+  },
+}
 
 /**
  * Recreates dist/. Requires build/native/metallb.node (tools/build/build-native). Throws esbuild and file system
@@ -80,9 +96,10 @@ export async function buildCliBundle(cli: string): Promise<Metafile[]> {
     bundle({
       entryPoints: ['src/cli/main.ts'],
       outfile: join(cli, 'main.cjs'),
-      plugins: Object.entries(CLIENT_LIBRARY_BUNDLES).map(([specifier, file]) =>
-        loadSeparately(specifier, `./${file}`),
-      ),
+      plugins: [
+        LAZY_STRING_WIDTH,
+        ...Object.entries(CLIENT_LIBRARY_BUNDLES).map(([specifier, file]) => loadSeparately(specifier, `./${file}`)),
+      ],
     }),
     ...Object.entries(CLIENT_LIBRARY_BUNDLES).map(([specifier, file]) =>
       bundle({ entryPoints: [specifier], outfile: join(cli, file) }),

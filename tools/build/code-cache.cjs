@@ -1,28 +1,31 @@
 // SPDX-License-Identifier: Apache-2.0
-// code-cache.cjs DIRECTORY (called by tools/build/compile-bundle) compiles the bundles in DIRECTORY as start.cjs does,
-// and writes the results to metallb.cache and cli.cache there.
+// code-cache.cjs DIRECTORY compiles the bundles in DIRECTORY, and writes the results to metallb.cache and cli.cache
+// there. tools/build/compile-bundle and package-cli.ts call it.
 'use strict'
-const { writeFileSync } = require('node:fs')
-const { join, resolve } = require('node:path')
+const { existsSync, readFileSync, writeFileSync } = require('node:fs')
+const { join } = require('node:path')
 const { setFlagsFromString } = require('node:v8')
-const vm = require('node:vm')
+const { Script } = require('node:vm')
 
-const directory = resolve(process.argv[2])
+const directory = process.argv[2]
 
-// V8 accepts cached code only in a process that has the same flags. The flags from tools/build/compile-bundle have
-// already had their effect, so they are reset.
-for (const flag of process.execArgv) setFlagsFromString(flag.replace(/=.*/, '=0'))
+/** Compiles a bundle with the wrapper and the options of bin/start.cjs and executable-main.cjs. */
+function writeCache(path, cacheName, { isLazy }) {
+  const text = readFileSync(join(directory, path), 'latin1')
+  const source = `(function (exports, require, module, __filename, __dirname) {\n${text}\n})`
 
-// Replace vm.Script, so that start.cjs writes the code cache of each bundle instead of running the bundle.
-const caches = ['metallb.cache', 'cli.cache']
-vm.Script = class extends vm.Script {
-  runInThisContext() {
-    writeFileSync(join(directory, caches.shift()), this.createCachedData())
-    // In place of the daemons' bundle, only load the CLI's bundle.
-    return (_exports, load) => {
-      if (caches.length > 0) load('./cli/main.cjs')
-    }
-  }
+  setFlagsFromString(isLazy ? '--lazy' : '--no-lazy')
+  const script = new Script(source, { filename: path, lineOffset: -1 })
+  setFlagsFromString('--lazy')
+
+  writeFileSync(join(directory, cacheName), script.createCachedData())
 }
 
-require(join(directory, 'start.cjs'))
+// V8 accepts cached code only in a process that has the same flags. The caller's flags have already had their effect,
+// so they are reset.
+for (const flag of process.execArgv) setFlagsFromString(flag.replace(/=.*/, '=0'))
+
+// A daemon saves memory by compiling only the functions that it calls. For the CLI, compiling them would take a third
+// of a short command, so its cache has all functions.
+if (existsSync(join(directory, 'metallb.cjs'))) writeCache('metallb.cjs', 'metallb.cache', { isLazy: true })
+writeCache('./cli/main.cjs', 'cli.cache', { isLazy: false })

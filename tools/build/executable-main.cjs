@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-// The entry point of the CLI as a Node single executable application. The files of dist/cli/ are embedded as assets,
-// and Node's `require` loads only built-in modules here, so this file loads the bundles itself.
+// The entry point of the CLI as a Node single executable application. The files of dist/cli/ and the code cache
+// are embedded as assets. Node's `require` loads only built-in modules here, so this file loads the bundles itself.
 'use strict'
 const { getAsset } = require('node:sea')
-const { compileFunction } = require('node:vm')
+const { setFlagsFromString } = require('node:v8')
+const { Script } = require('node:vm')
 
 const loaded = new Map()
 
@@ -11,14 +12,20 @@ function load(specifier) {
   if (!specifier.startsWith('./')) return require(specifier)
 
   if (!loaded.has(specifier)) {
+    const name = specifier.slice(2)
+    const source = `(function (exports, require, module, __filename, __dirname) {\n${getAsset(name, 'utf8')}\n})`
+    const cachedData = name === 'main.cjs' ? new Uint8Array(getAsset('cli.cache')) : undefined
+    const script = new Script(source, { filename: `./cli/${name}`, lineOffset: -1, cachedData })
+
     const bundle = { exports: {} }
-    const parameters = ['exports', 'require', 'module', '__filename', '__dirname']
-    const run = compileFunction(getAsset(specifier.slice(2), 'utf8'), parameters, { filename: specifier })
-    run(bundle.exports, load, bundle, __filename, __dirname)
+    script.runInThisContext()(bundle.exports, load, bundle, __filename, __dirname)
     loaded.set(specifier, bundle.exports)
   }
   return loaded.get(specifier)
 }
+
+// V8 rejects cached code that was compiled with other flags. The heap is already sized, so these can be reset.
+setFlagsFromString('--min-semi-space-size=0 --max-semi-space-size=0')
 
 // The name of the program selects the plugin, its completion or `metallb`. krew starts the program through a link, and
 // only argv0 has the name of that link.

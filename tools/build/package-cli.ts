@@ -33,6 +33,14 @@ export const CLI_OUTPUT_DIRECTORY = join(ROOT, 'build/cli')
 export const NPM_TARBALL = `metallb-cli-${manifest.version}.tgz`
 /** The string in Node's binary by which postject marks it as a single executable application (Node's manual). */
 const SEA_FUSE = 'NODE_SEA_FUSE_fce680ab2cc467b6e072b8b5df1996b2'
+/** The flags of tools/build/compile-bundle, which cannot run on Windows. */
+const REPRODUCIBLE_CACHE_FLAGS = [
+  '--hash-seed=1',
+  '--random-seed=1',
+  '--min-semi-space-size=64',
+  '--max-semi-space-size=64',
+  '--initial-heap-size=512',
+]
 const LICENSE_FILES = ['LICENSE', 'third-party-licenses.txt']
 const NPM_README = `# The metallb-ts CLI
 
@@ -70,11 +78,18 @@ function buildExecutable(cli: string, executable: string): void {
   const config = `${executable}.json`
   const blob = `${executable}.blob`
   const assets = Object.fromEntries(readdirSync(cli).map((file) => [file, join(cli, file)]))
+
+  // Only the Node that has made a code cache can use it, so the npm tarball has none.
+  run(process.execPath, ...REPRODUCIBLE_CACHE_FLAGS, 'tools/build/code-cache.cjs', dirname(cli))
+  assets['cli.cache'] = join(cli, '../cli.cache')
+
   // The blob contains the path of the entry point, which is relative so that the checkout's location does not matter.
   const settings = {
     main: 'tools/build/executable-main.cjs',
     output: blob,
     assets,
+    // See bin/metallb.
+    execArgv: ['--min-semi-space-size=16', '--max-semi-space-size=16', '--no-parallel-scavenge'],
     disableExperimentalSEAWarning: true,
   }
 
