@@ -94,6 +94,7 @@ function parseSubscript(subscript: string): Selector {
     })
   }
 
+  // `*` means the same as the slice `:`, which selects all items.
   const [slice, start = 0, end = Infinity, step = 1] = SLICE.exec(subscript === '*' ? ':' : subscript) ?? []
   if (!slice) throw createTemplateError(`[${subscript}] is not supported; expected an index, a slice, * or 'name'`)
   return selectInLists(subscript, (items) =>
@@ -114,6 +115,8 @@ function parseFilter(condition: string): Selector {
 
     const order = left.length === 1 && right.length === 1 ? compare(left[0], right[0]) : undefined
     if (order === undefined) throw createTemplateError(`(${condition}) must compare two single values of one type`)
+
+    // An operator spells out the orders that it accepts: `<=` contains both `<` and `=`.
     return operator === '!=' ? order !== '=' : operator.includes(order)
   }
   return selectInLists(`?(${condition})`, (items) => items.filter(matches))

@@ -8,7 +8,10 @@ import { Worker } from 'node:worker_threads'
 
 type WorkerData = Readonly<{ state: Int32Array; cells: typeof CELLS }>
 
-/** The indexes in `shared`. A thread may write to the terminal only while it holds the lock. */
+/**
+ * The indexes of the two numbers in `shared`. A thread may write to the terminal only while it holds `lock`.
+ * `lineLength` is the length of the progress line on the screen, or 0 if none is shown.
+ */
 const CELLS = { lock: 0, lineLength: 1 } as const
 const shared = new Int32Array(new SharedArrayBuffer(2 * Int32Array.BYTES_PER_ELEMENT))
 /** The number of reasons to hide the line. The main thread holds the lock for as long as there is one. */
@@ -28,7 +31,7 @@ export function startProgress(): void {
 
   // The line returns after a complete warning, but not after a prompt or a spinner has taken its place.
   hideOnWrite(stderr, (text) => text.endsWith('\n'))
-  // The reader of a pipe may write to the same terminal at any time.
+  // Output on stdout hides the line for good, because the reader of a pipe may write to the same terminal at any time.
   if (!fstatSync(stdout.fd).isFile()) hideOnWrite(stdout, () => false)
 }
 
@@ -53,7 +56,10 @@ export async function runWithoutProgress<T>(work: () => Promise<T>): Promise<T> 
   return await work().finally(resumeProgress)
 }
 
-/** Hides the progress before each write to a stream, so that no caller has to. */
+/**
+ * Hides the progress before each write to a stream, so that no caller has to. It stays hidden for good unless
+ * `mayResumeAfter` accepts the written text.
+ */
 function hideOnWrite(stream: NodeJS.WriteStream, mayResumeAfter: (text: string) => boolean): void {
   stream.write = new Proxy(stream.write.bind(stream), {
     apply(write, _stream, args: Parameters<typeof stream.write>) {
@@ -65,7 +71,10 @@ function hideOnWrite(stream: NodeJS.WriteStream, mayResumeAfter: (text: string) 
   })
 }
 
-/** Redraws the line each second. The worker runs this function from its source text, so it can use nothing around it. */
+/**
+ * Redraws the line each second. The worker runs this function from its source text, so the function cannot use this
+ * module's imports or variables.
+ */
 function drawProgress(): void {
   const { state, cells }: WorkerData = process.getBuiltinModule('node:worker_threads').workerData
   const { writeSync } = process.getBuiltinModule('node:fs')

@@ -109,7 +109,7 @@ export class ServiceCache {
     return this.#foreign
   }
 
-  /** The keys of the Services that are no LoadBalancers, but matter to the diagnostics. */
+  /** The keys of the Services of types other than LoadBalancer that can cause or change a finding. */
   get diagnosedOtherTypes(): ReadonlySet<string> {
     return this.#diagnosedOtherTypes
   }
@@ -226,8 +226,8 @@ export class ServiceCache {
 }
 
 /**
- * Reports whether a Service is no LoadBalancer, but can cause or change a finding. The CLI does not read the other
- * Services of such types, so a check that looks at one more of their fields must be covered here.
+ * Reports whether a Service is not a LoadBalancer, but can cause or change a finding. Of the Services of other types,
+ * the CLI reads only these. A new check that concerns such Services therefore needs a condition here.
  */
 function isDiagnosedOtherType(service: Service, { metadata }: KubeObject): boolean {
   if (service.type === 'LoadBalancer') return false

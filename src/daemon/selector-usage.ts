@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Finds out which labels of Nodes and Namespaces the configuration depends on, so that other labels cause no reload. */
+/** Finds the labels of Nodes and Namespaces that the configuration depends on, so that others cause no reload. */
 import type { KubeObject } from '../lib/kube-object.ts'
 import { getUntruncatedLabels } from '../model/config/load-config.ts'
 import { parseLabelSelector } from '../model/config/parse-selector.ts'
@@ -37,7 +37,10 @@ export class SelectorUsage {
     for (const selector of fields.serviceAllocation?.namespaceSelectors ?? []) this.#forNamespaces.add(selector)
   }
 
-  /** Returns the parsed Node, in which the labels are replaced by their effects. */
+  /**
+   * Returns a value that differs for two versions of a Node only if the change needs a reload. It is the parsed Node,
+   * with the selectors that match it in place of its labels.
+   */
   describeNode(object: KubeObject): unknown {
     const node = parseNode(object)
     return { ...node, labels: this.#forNodes.index.find(node.labels), isControlPlane: isControlPlaneNode(node) }

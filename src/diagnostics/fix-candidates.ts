@@ -90,7 +90,9 @@ export function* generateFixCandidates(input: FixCandidateInput): Generator<FixC
   yield* generateServiceFixes(input)
   yield* generateNodeFixes(input)
   yield* generateAdvertisementFixes(input)
-  // A pool's new range can only give the Service an address. Its dry run parses the whole configuration again.
+
+  // A new range helps only a Service that has no address. The candidates are limited, because the dry run of each one
+  // parses the whole configuration again.
   if (input.service.ingress.length === 0) yield* generatePoolFixes(input).take(MAX_POOL_CANDIDATES)
 }
 

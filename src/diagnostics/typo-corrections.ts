@@ -123,8 +123,8 @@ function correctWords(words: readonly string[], existing: Words | undefined): re
 }
 
 /**
- * Returns the existing word that was meant, or else the word itself. It is none of the words in `used`, and of two
- * equally close words neither is chosen.
+ * Returns the existing word that was meant, or else the word itself. A word in `used` is never chosen as the
+ * correction, and of two equally close words neither is chosen.
  */
 function correctWord(word: string, existing: Words | undefined, used: readonly string[] = []): string {
   const group = existing?.get(extractNumbers(word))

@@ -244,8 +244,8 @@ function joinPoolSentences<T>(pools: readonly T[], describe: (pool: T) => string
 }
 
 /**
- * Returns the error for a Service that no pool selects for automatic allocation. `describe` says why a pool does
- * not.
+ * Returns the error for a Service that no pool selects for automatic allocation. `describe` says why one pool does not
+ * select it.
  */
 export function createNoAvailablePoolError(pools: readonly Pool[], describe: (pool: Pool) => string): AllocationError {
   return {

@@ -85,8 +85,8 @@ export class AllocationTable {
     this.#usages = new Map(pools.map((pool) => [pool.name, updateUsages(pool, before.get(pool.name))]))
     const isKept = (pool: string) => this.#usages.get(pool)?.ipv4 === before.get(pool)?.ipv4
 
-    // The new trackers are empty. Enter the other allocations again, and then the unmanaged, excluded and reserved
-    // addresses.
+    // Every other pool has new, empty trackers. Enter its allocations again, and then the unmanaged, excluded and
+    // reserved addresses.
     for (const [service, { ips, allocation, sharing }] of this.#entries) {
       if (isKept(allocation.pool)) continue
 
@@ -406,7 +406,7 @@ export class AllocationTable {
   }
 }
 
-/** Returns the usage trackers of a pool: those of its previous version if that had the same addresses, or empty ones. */
+/** Returns a pool's usage trackers: those of its previous version if that had the same addresses, or empty ones. */
 function updateUsages(pool: Pool, previous: DualStackUsage | undefined): DualStackUsage {
   if (previous?.pool.avoidBuggyIps === pool.avoidBuggyIps && isDeepStrictEqual(previous.pool.blocks, pool.blocks)) {
     return { ...previous, pool }

@@ -33,8 +33,9 @@ export function isMetallbIoGroup(apiVersion: string): boolean {
 const BUILT_IN_API_VERSION_PATTERN = /^[\w/]+$/
 
 /**
- * Returns the apiVersion or kind that an object should have, as a phrase, if its own ones are evidently a mistake for a
- * type that MetalLB reads. Another project's kind of the same name, such as Calico's BGPPeer, is no mistake.
+ * Detects an apiVersion or kind that is evidently a mistake for a type that MetalLB reads. Returns the correction as a
+ * phrase, such as "apiVersion v1 and kind Service", or undefined if there is no mistake. Another project's kind of the
+ * same name, such as Calico's BGPPeer, is not a mistake.
  */
 export function findIntendedType(apiVersion: string, kind: string, isLoadBalancer: boolean): string | undefined {
   const isBuiltIn = BUILT_IN_API_VERSION_PATTERN.test(apiVersion)

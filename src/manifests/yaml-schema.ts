@@ -5,7 +5,7 @@ import { type ScalarTag, Schema } from 'yaml'
 /** Matches all that kubectl reads as a number, and a few strings such as `0b2`, which `parseNumber` tells apart. */
 const NUMBER_PATTERN = /^(?=[-+.\d])[-+]?(?:_*0_*[box][\da-f_]+|[\d_]*(?:\.[\d_]*)?(?:e[-+\d_]+)?)$/i
 
-/** The tags `!!int` and `!!float`. They need no difference, because JSON has one type of number. */
+/** The tags `!!int` and `!!float`. They behave alike, because JSON has only one type of number. */
 export const NUMBER_TAGS = ['int', 'float'].map(
   (name): ScalarTag => ({
     tag: `tag:yaml.org,2002:${name}`,
@@ -31,9 +31,10 @@ const BINARY_TAG: ScalarTag = {
   resolve: (text) => Buffer.from(text, 'base64').toString(),
 }
 
-/** Matches the tags that the library resolves as kubectl does. Of its numbers, only `.inf` and `.nan` are among them. */
+/** Matches the tags that the library resolves as kubectl does. */
 const LIBRARY_TAG_PATTERN = /:(?:map|seq|str|null|bool|merge)$/
 
+/** The schema of kubectl's parser. Of the library's tags for numbers, it keeps only that for `.inf` and `.nan`. */
 export const KUBECTL_SCHEMA = new Schema({
   schema: 'yaml-1.1',
   customTags: (tags) => [

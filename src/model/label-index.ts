@@ -29,7 +29,10 @@ class ItemsByTerm<T> {
     return terms.flatMap((term) => this.#items.get(term) ?? [])
   }
 
-  /** Returns terms of which every match of the selector has one. It takes the requirement with the fewest items. */
+  /**
+   * Returns the terms of one requirement of the selector, so every object that matches has one of these terms. It
+   * chooses the requirement whose terms have the fewest items so far.
+   */
   chooseTerms({ requirements }: Selector): readonly string[] {
     const choices = requirements.flatMap(({ key, operator, values }) => {
       if (operator === 'In') return [values.map((value) => `${key}=${value}`)]

@@ -33,7 +33,7 @@ export const CLI_OUTPUT_DIRECTORY = join(ROOT, 'build/cli')
 export const NPM_TARBALL = `metallb-cli-${manifest.version}.tgz`
 /** The string in Node's binary by which postject marks it as a single executable application (Node's manual). */
 const SEA_FUSE = 'NODE_SEA_FUSE_fce680ab2cc467b6e072b8b5df1996b2'
-/** The flags of tools/build/compile-bundle, which cannot run on Windows. */
+/** The flags of tools/build/compile-bundle. They are repeated here, because that script cannot run on Windows. */
 const REPRODUCIBLE_CACHE_FLAGS = [
   '--hash-seed=1',
   '--random-seed=1',

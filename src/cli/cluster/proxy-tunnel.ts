@@ -8,7 +8,7 @@ import { type ConnectionOptions, connect as connectTls } from 'node:tls'
 import { urlToHttpOptions } from 'node:url'
 import { getErrorMessage } from '../../lib/errors.ts'
 
-/** The supported schemes of a proxy's URL. */
+/** The default port of each URL scheme. A proxy with any other scheme is not supported. */
 export const DEFAULT_PORTS: Readonly<Record<string, number>> = {
   'http:': 80,
   'https:': 443,
@@ -20,8 +20,9 @@ export const DEFAULT_PORTS: Readonly<Record<string, number>> = {
  * Returns a stream to `server`, which buffers what is written until the tunnel is open. `proxyTls` applies to an HTTPS
  * proxy. A failure destroys the stream.
  *
- * An agent must get its connection at once, because Node cannot abort a request that has none. It also rejects a real
- * socket on which the server's TLS greeting is already waiting, which happens on a busy machine.
+ * The stream stands in for the proxy's socket for two reasons. An HTTP agent must get its connection at once, because
+ * Node cannot abort a request that has none. Node also rejects a real socket on which the server's TLS greeting is
+ * already waiting, which happens on a busy machine.
  */
 export function openTunnel(proxy: URL, server: URL, proxyTls: ConnectionOptions): Duplex {
   const address = getAddress(proxy)
@@ -30,7 +31,7 @@ export function openTunnel(proxy: URL, server: URL, proxyTls: ConnectionOptions)
 
   const [tunnel, proxyEnd] = duplexPair()
   tunnel.on('close', () => socket.destroy())
-  // An idle tunnel must not keep the process alive. During a request, the timer of its timeout does that.
+  // An idle tunnel must not keep the process alive. During a request, the timeout's timer keeps it alive.
   socket.unref().setNoDelay().setKeepAlive(true, 15_000)
 
   void requestTunnel(socket, proxy, server).then(
@@ -39,7 +40,7 @@ export function openTunnel(proxy: URL, server: URL, proxyTls: ConnectionOptions)
       tunnel.destroy(new Error(`the proxy ${proxy.host} opened no tunnel: ${getErrorMessage(error)}`)),
   )
 
-  // Without TLS, the agent uses this stream as its socket.
+  // Without TLS, the agent uses this stream as its socket, and calls these methods of `net.Socket` on it.
   const ignore = () => tunnel
   return Object.assign(tunnel, { setKeepAlive: ignore, setTimeout: ignore, ref: ignore, unref: ignore })
 }

@@ -206,7 +206,8 @@ async function dependsOnOtherServices(rows: readonly ServiceStatusRow[], reading
   if (rows.some(({ state }) => state === 'Unreachable')) return true
   if (!rows.some(({ announcers }) => announcers?.some(({ protocol }) => protocol === 'bgp'))) return false
 
-  // The number of all Services decides whether the ServiceBGPStatus objects are only a sample.
+  // With many Services, the ServiceBGPStatus objects are only a sample. The number of Services is unknown here, so
+  // check whether sampling would change the rows.
   const sampled = await buildClusterStatus({ ...reading, sources: { ...reading.sources, isBgpSampled: true } })
   return !isDeepStrictEqual(sampled.services, rows)
 }

@@ -25,7 +25,7 @@ const MAX_INT64 = 2n ** 63n - 1n
 export function* renderSimulationTable(result: SimulationResult): Generator<string> {
   const { problems, held: unappliedConfigParts, snapshot, before, pools, ignored, assumptions } = result
 
-  // The slow part comes before the first output, because that ends the progress on a terminal.
+  // These rows are slow to build. They are built first, because any output ends the progress line on a terminal.
   const serviceRows = [...snapshot.services.values()].flatMap((assigned) =>
     buildServiceRows(assigned, snapshot.announcements),
   )

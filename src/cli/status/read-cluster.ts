@@ -89,7 +89,7 @@ export async function readCluster(cluster: Cluster, clock: Clock, options: ReadO
   const failures = new ReadFailures()
 
   const controllerRead = readControllerState(cluster, { clock, failures, fresh: options.fresh })
-  // A failure of that read is thrown below.
+  // A failure of `controllerRead` is ignored here, because `Promise.all` throws it below.
   const otherTypes = controllerRead.then(
     (state) => listNeededOtherTypes(state, failures, options),
     () => [],
@@ -205,7 +205,10 @@ function listWarnings({ missingLeader, report }: ControllerState, failures: Read
   ].filter((warning) => typeof warning === 'string')
 }
 
-/** Builds the `status` response. Its `version` is that of the controller, if known. See `buildStatusResponse` for `known`. */
+/**
+ * Builds the `status` response. Its `version` is that of the controller, if the controller has reported one. A caller
+ * that already has the result of `buildStatusWithSymptoms` for this reading passes it as `known`.
+ */
 export async function buildClusterStatus(
   { sources, controller }: ClusterReading,
   known?: StatusWithSymptoms,

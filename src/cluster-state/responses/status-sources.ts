@@ -24,7 +24,7 @@ export type StatusSources = Readonly<{
   mayHavePluginPolicies(): Promise<boolean>
   /** Resolves to the endpoints of a Service that shares an address with the explained Service, or to null. */
   fetchEndpoints(service: SpeakerCachedService): Promise<readonly Endpoint[] | null>
-  /** Replaces the result of `mayBgpStatusesBeSampled`, which needs all Services. */
+  /** Overrides `mayBgpStatusesBeSampled`, whose result is wrong if only some of the Services have been read. */
   isBgpSampled?: boolean
   /** The results of `doctor --probe`, which replace those that the speakers have published. */
   onDemandProbes?: OnDemandDataPathProbes

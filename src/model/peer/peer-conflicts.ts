@@ -45,7 +45,7 @@ export function* reportPeerConflicts(
   }
 }
 
-/** Yields each peer with the earlier peers that may select one of its nodes. Any peer may while no Node is known. */
+/** Yields each peer with the earlier peers that may share a node with it. While no Node is known, all of them may. */
 function pairByNode(peers: readonly Peer[], nodes: Context['nodes']) {
   return listConflictCandidates(peers, (peer) => (nodes.size > 0 ? peer.nodes : ['any node']))
 }

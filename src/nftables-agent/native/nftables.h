@@ -56,8 +56,9 @@ struct span {
 /* Sends the pending request and calls `on_reply` with the attributes of each reply. */
 int nft_request(void (*on_reply)(struct span attributes, void *context), void *context);
 /*
- * Returns whether the kernel marked the last dump with NLM_F_DUMP_INTR, so that it may lack or repeat entries. The mark
- * is no error. Any nftables transaction causes it, although the rules and sets of other tables do not shift ours.
+ * Returns whether the kernel marked the last dump with NLM_F_DUMP_INTR, which means that it may lack or repeat entries.
+ * `nft_request` does not treat the mark as an error. Any nftables transaction causes it, even one in another table,
+ * which cannot make a dump skip or repeat our rules and sets.
  */
 bool nft_was_interrupted(void);
 

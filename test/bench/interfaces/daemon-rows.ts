@@ -17,10 +17,13 @@ const START_SHAPES: readonly ShapeName[] = [
 const FEW_TENANTS = SHAPES.tenants.largeSize
 const MANY_TENANTS = 10 * FEW_TENANTS
 
-/** A change that affects no decision may cost at most this much more with ten times the tenants. */
+/** A change that affects no decision may cost at most this many times as much with ten times the tenants. */
 const MAX_IDLE_CHANGE_GROWTH = 2
 const MAX_GROWTH = 12
-/** At 2 GHz, 20 ms are about 5 % of a reload. A garbage collection can add as much, and no yielding gives a half. */
+/**
+ * The longest pause, as a share of a whole reload. At 2 GHz, a time slice of 20 ms is about 5 %, and a garbage
+ * collection can add as much. A reload that never yields has a share of about 50 %.
+ */
 const MAX_PAUSE_SHARE = 0.15
 /** The memory request that docs/reference/performance.md advises for 2,000 tenants. */
 const ADVISED_MEMORY_MIB = 160

@@ -14,7 +14,10 @@ export type TimeCommandOptions = Readonly<{
 }>
 
 const MAX_KEPT_BYTES = 1024 * 1024
-/** Node cannot read the CPU time of a child that has ended. Bash writes it to descriptor 3, as user and system seconds. */
+/**
+ * Node cannot read the CPU time of a child that has ended, so Bash writes it to descriptor 3, as user and system
+ * seconds. `time` reports on stderr, so descriptor 4 keeps the real stderr for the command.
+ */
 const TIMING_SCRIPT = 'LC_ALL=C; TIMEFORMAT="%3U %3S"; { time "$@" 2>&4 3>&- 4>&-; } 4>&2 2>&3'
 
 /**
