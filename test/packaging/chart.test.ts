@@ -70,9 +70,7 @@ test("promtool accepts the chart's alerting rules", () => {
   const rule = parseAllDocuments(rendered).find((document) => document.get('kind') === 'PrometheusRule')
   // promtool can open /dev/stdin only if it is a pipe.
   const check = 'cat | promtool check rules --lint-fatal /dev/stdin'
-  const output = execFileSync('sh', ['-c', check, join(fetchChartPrograms(), 'haproxy')], {
-    input: stringify(rule?.get('spec')),
-  })
+  const output = execFileSync('sh', ['-c', check], { input: stringify(rule?.get('spec')) })
   assert.match(output.toString(), /SUCCESS: 31 rules found/)
 })
 
@@ -116,7 +114,7 @@ test("HAProxy accepts the chart's haproxy.cfg, which equals the test framework's
   assert.equal(file, renderBalancerConfig(ports))
   const input = file.replaceAll('/etc/metallb/control', await mountControlKeys(createScratchDirectory('keys')))
   const check = 'cat | CONTROL_MODE=tcp POD_IP=2001:db8::1 CONTROLLED=/run/haproxy/runtime.sock "$0" -c -f /dev/stdin'
-  execFileSync('sh', ['-c', check], { input, stdio: 'pipe' })
+  execFileSync('sh', ['-c', check, join(fetchChartPrograms(), 'haproxy')], { input, stdio: 'pipe' })
 })
 
 /** Returns the rendered Pod templates, keyed by Deployment name. */
