@@ -8,8 +8,11 @@ import { test } from 'node:test'
 import { findViolations, readRepoFile } from './repo-files.ts'
 
 const DIRECT_OUTPUT = /process\.std(?:out|err)\.write|console\./g
-/** The only modules that may write to stdout and stderr. They strip terminal control sequences. */
-const OUTPUT_MODULES = new Set(['src/lib/terminal-escape.ts', 'src/cli/terminal.ts'])
+/**
+ * The only modules that may write to stdout and stderr. The first two strip terminal control sequences, and the third
+ * writes no text that comes from outside.
+ */
+const OUTPUT_MODULES = new Set(['src/lib/terminal-escape.ts', 'src/cli/terminal.ts', 'src/cli/progress.ts'])
 const isChecked = (path: string) => /^src\/.*(?<!\.test)\.ts$/.test(path) && !OUTPUT_MODULES.has(path)
 
 test('only the output modules write directly to stdout, stderr or the console', () => {
