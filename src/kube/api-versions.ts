@@ -8,7 +8,7 @@ const API_VERSIONS_BY_KIND: ReadonlyMap<string, string> = new Map(
     .map((resource) => [resource.kind, descriptors.formatApiVersion(resource)]),
 )
 
-/** Returns the `apiVersion` of a kind, such as `apps/v1` for `DaemonSet`, or '' if `api-resources.ts` lacks the kind. */
+/** Returns the `apiVersion` of a kind, such as `apps/v1` for `DaemonSet`, or '' if the kind has no descriptor. */
 export function getApiVersion(kind: string): string {
   return API_VERSIONS_BY_KIND.get(kind) ?? ''
 }

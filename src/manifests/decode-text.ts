@@ -9,8 +9,8 @@ const CONTROL_CHARACTER_PATTERN = /[\u0000-\u0008\u000b\u000c\u000e-\u001f]/
 const ENCODINGS_BY_BYTE_ORDER_MARK: Readonly<Record<string, string>> = { '255,254': 'utf-16le', '254,255': 'utf-16be' }
 
 /**
- * Decodes a file as kubectl does: as UTF-16 if it starts with that byte order mark, and otherwise as UTF-8. `diagnostic`
- * is an error for a control character, or a warning for bytes that are not UTF-8, which become U+FFFD.
+ * Decodes a file as kubectl does: as UTF-16 if it starts with that byte order mark, and otherwise as UTF-8.
+ * `diagnostic` is an error for a control character, or a warning for bytes that are not UTF-8, which become U+FFFD.
  */
 export function decodeManifestText(bytes: Uint8Array): Readonly<{ text: string; diagnostic?: TextDiagnostic }> {
   const encoding = ENCODINGS_BY_BYTE_ORDER_MARK[bytes.subarray(0, 2).join()]

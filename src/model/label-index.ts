@@ -2,8 +2,8 @@
 /**
  * Matches many label selectors with many objects without testing every pair.
  *
- * Both indexes work with terms. An object has the terms `key` and `key=value` for each label, and `ANY_TERM`. An `In` or
- * `Exists` requirement can match only an object that has one of its terms, so other objects need not be tested.
+ * Both indexes work with terms. An object has the terms `key` and `key=value` for each label, and `ANY_TERM`. An `In`
+ * or `Exists` requirement can match only an object that has one of its terms, so other objects need not be tested.
  */
 import { type Labels, matchesSelector, type Selector } from './label-selector.ts'
 

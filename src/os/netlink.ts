@@ -102,7 +102,7 @@ export function dropDumpOfOtherFamily(dump: Uint8Array, request: Uint8Array): Ui
   return dump[HEADER_BYTES] === request[HEADER_BYTES] ? dump : new Uint8Array()
 }
 
-/** Returns whether the kernel's table changed during a dump, which may then lack or repeat entries (NLM_F_DUMP_INTR). */
+/** Returns whether a kernel table changed during a dump, which may then lack or repeat entries (NLM_F_DUMP_INTR). */
 export function isDumpInterrupted(dump: Uint8Array): boolean {
   return ((dump[NLMSGHDR.flagsAt] ?? 0) & FLAG_DUMP_INTERRUPTED) !== 0
 }

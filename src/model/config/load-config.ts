@@ -102,7 +102,7 @@ export function* loadConfigInSteps(
   yield
 
   // Where one pool replaces another (metallb.io/replaces), both list the same addresses. Advertisements are checked
-  // against the pools as they are written (`full`), whereas in `poolsInUse` each address belongs only to the newer pool.
+  // against the pools as they are written (`full`). In `poolsInUse`, each address belongs only to the newer pool.
   const parsedPools = yield* parseAll('IPAddressPool', (object, reporter) => parsePool(object, reporter, namespaces))
   const poolReplacements = new ReplacementGraph(index.list('IPAddressPool'), report, admission)
   yield

@@ -2,8 +2,8 @@
 /**
  * Measures how long a daemon runs without yielding. Node preloads this file with `--import`.
  *
- * The first SIGUSR2 starts a timer that is due in every iteration of a busy event loop. The second one logs the most CPU
- * time that the main thread has used between two ticks, and its total. Other processes do not affect either figure.
+ * The first SIGUSR2 starts a timer that is due in every iteration of a busy event loop. The second one logs the most
+ * CPU time that the main thread has used between two ticks, and its total. Other processes do not affect either figure.
  */
 import { writeSync } from 'node:fs'
 

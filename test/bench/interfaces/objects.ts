@@ -72,7 +72,7 @@ export type EndpointSliceOptions = Readonly<{
   endpointFields?: Fields
 }>
 
-/** Builds the EndpointSlice of the Service `svc-INDEX`. Its endpoints are ready, and the first is on `INDEX % nodes`. */
+/** Builds the EndpointSlice of the Service `svc-INDEX`. Its endpoints are ready, the first on `INDEX % nodes`. */
 export function buildEndpointSlice(
   index: number,
   { namespace = 'default', endpoints = 2, nodes = 3, endpointFields }: EndpointSliceOptions = {},

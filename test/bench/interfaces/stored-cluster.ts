@@ -37,7 +37,7 @@ const ASSIGNERS = {
   exhaustedPool: (index) => (index < 16 ? { pool: 0, offset: index } : null),
 } satisfies Partial<Record<keyof typeof SHAPES, (index: number) => Assignment | null>>
 
-/** Builds a shape with addresses, conditions, status objects, a speaker Pod on each node, and the controller's report. */
+/** Builds a shape with addresses, conditions, status objects, a speaker Pod per node, and the controller's report. */
 export function buildStoredCluster(shape: StoredShapeName, size: number): ShapeObject[] {
   const objects = SHAPES[shape].build(size)
   const nodes = objects.filter(({ kind }) => kind === 'Node')
