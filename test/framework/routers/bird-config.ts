@@ -47,7 +47,8 @@ function renderNeighbor(neighbor: RouterNeighborConfig, asn: number): string[] {
 
 function renderBfd({ intervalMs, multiplier, isPassive = false }: RouterBfdConfig): string {
   const timers = `min rx interval ${intervalMs} ms; min tx interval ${intervalMs} ms; multiplier ${multiplier};`
-  return `bfd { ${timers} passive ${isPassive ? 'on' : 'off'}; }`
+  // With an explicit `passive off`, BIRD 3.4 does not send the first packet.
+  return `bfd { ${timers}${isPassive ? ' passive on;' : ''} }`
 }
 
 function renderChannel(family: RouterAddressFamily, { hasExtendedNextHop }: RouterNeighborConfig): string {

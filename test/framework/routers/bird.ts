@@ -80,7 +80,8 @@ export class BirdRouter implements TestRouter {
 
   async refresh(address: string): Promise<void> {
     const { name } = this.#findProtocol(address)
-    await this.runCommand(`reload in ${name}`)
+    const isBird2 = (await this.runCommand('show status')).startsWith('BIRD 2.')
+    await this.runCommand(isBird2 ? `reload in ${name}` : `reload bgp in ${name}`)
   }
 
   readLog(): string {

@@ -3,7 +3,7 @@
  * Runs FRR as a test router: bgpd alone to inspect its RIB, with zebra to forward packets, and with bfdd for BFD. zebra
  * and bfdd always switch to the `frr` user, so that user owns the working directory.
  */
-import { chmodSync, writeFileSync } from 'node:fs'
+import { chmodSync, existsSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { NetnsHost } from '../netns/netns-host.ts'
 import { run } from '../netns/run-command.ts'
@@ -12,9 +12,24 @@ import { parseFrrRoutes, parseFrrSession } from './frr-output.ts'
 import type { ReceivedRoute, RouterConfig, RouterLocation, RouterSessionState, TestRouter } from './router.ts'
 import { RouterProcessGroup } from './router-processes.ts'
 
-/** Directory of bgpd, bfdd and zebra. `tools/third-party/unpack-debian newest` selects its own. */
+/** Directory of FRR's daemons. `tools/third-party/unpack-debian newest` selects its own. */
 export const FRR_DAEMON_DIRECTORY = process.env['METALLB_FRR_DAEMONS'] ?? '/usr/lib/frr'
-type ExtraDaemon = 'zebra' | 'bfdd'
+
+/**
+ * A daemon beside bgpd. FRR 10 needs mgmtd to configure interfaces, and FRR 8 does without it. Its sockets have fixed
+ * paths, so only one router of a sandbox may have it.
+ */
+export type ExtraDaemon = 'zebra' | 'bfdd' | 'mgmtd'
+
+/**
+ * Reports whether FRR lets a neighbor in a `bgp listen range` return from a graceful restart. FRR 8.4 does. FRR 10.7
+ * closes that neighbor's connections until the restart time has expired.
+ */
+export async function supportsRestartInListenRange(): Promise<boolean> {
+  const banner = await run([join(FRR_DAEMON_DIRECTORY, 'bgpd'), '--version'])
+  const majorVersion = Number(/\d+/.exec(banner)?.[0])
+  return majorVersion < 10
+}
 
 export class FrrRouter implements TestRouter {
   readonly kind = 'frr'
@@ -53,13 +68,19 @@ export class FrrRouter implements TestRouter {
 
     const shared = ['--vty_socket', this.#directory, '-z', path('zserv.api'), '-P', '0', '--log', 'stdout']
     const startDaemon = (name: string, ...flags: readonly string[]): void => {
-      const fileFlags = ['-f', path(`${name}.conf`), '-i', path(`${name}.pid`)]
+      const configFlags = name === 'mgmtd' ? [] : ['-f', path(`${name}.conf`)]
+      const fileFlags = [...configFlags, '-i', path(`${name}.pid`)]
       this.#processes.start(name, [`${FRR_DAEMON_DIRECTORY}/${name}`, ...shared, ...fileFlags, ...flags])
     }
 
     if (this.#extraDaemons.length > 0) {
       chmodSync(this.#directory, 0o755)
       await run(['chown', 'frr:frr', this.#directory])
+    }
+
+    if (this.#extraDaemons.includes('mgmtd') && existsSync(join(FRR_DAEMON_DIRECTORY, 'mgmtd'))) {
+      startDaemon('mgmtd')
+      await this.#processes.waitUntilResponsive(() => this.#runVtysh('mgmtd', 'show version'))
     }
 
     if (this.#extraDaemons.includes('zebra')) {

@@ -15,7 +15,7 @@ import { run, SEARCH_PATH } from '../../framework/netns/run-command.ts'
 import { getSandboxDirectory, initSandbox } from '../../framework/netns/sandbox.ts'
 import { BirdRouter } from '../../framework/routers/bird.ts'
 import { ExabgpRouter } from '../../framework/routers/exabgp.ts'
-import { FrrRouter } from '../../framework/routers/frr.ts'
+import { type ExtraDaemon, FrrRouter } from '../../framework/routers/frr.ts'
 import { GobgpRouter } from '../../framework/routers/gobgp.ts'
 import { OpenbgpdRouter } from '../../framework/routers/openbgpd.ts'
 import type { RouterKind, RouterLocation, TestRouter } from '../../framework/routers/router.ts'
@@ -92,7 +92,7 @@ export class BgpFixture {
   /**
    * Creates a router on the host without starting it. `extraDaemons` lists the FRR daemons to run in addition to bgpd.
    */
-  createRouter(kind: RouterKind, hostName: string, extraDaemons: readonly ('zebra' | 'bfdd')[] = []): TestRouter {
+  createRouter(kind: RouterKind, hostName: string, extraDaemons: readonly ExtraDaemon[] = []): TestRouter {
     const { program, debianPackage } = ROUTER_PROGRAMS[kind]
     const isInstalled = SEARCH_PATH.split(':').some((folder) => existsSync(join(folder, program)))
     assert(isInstalled, `this test needs ${program}: apt-get install ${debianPackage}`)
@@ -161,7 +161,7 @@ export class BgpFixture {
 function createRouterOfKind(
   kind: RouterKind,
   options: RouterLocation,
-  extraDaemons: readonly ('zebra' | 'bfdd')[],
+  extraDaemons: readonly ExtraDaemon[],
 ): TestRouter {
   switch (kind) {
     case 'frr':

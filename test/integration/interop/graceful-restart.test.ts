@@ -7,10 +7,11 @@ import '../../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { asRecord } from '../../../src/lib/unstructured.ts'
+import { asRecord, getNestedString } from '../../../src/lib/unstructured.ts'
 import { RouteMonitor } from '../../e2e/route-monitor.ts'
 import { replaceOrFail } from '../../framework/builders/replace-or-fail.ts'
 import { eventually } from '../../framework/netns/poll.ts'
+import { supportsRestartInListenRange } from '../../framework/routers/frr.ts'
 import { buildServiceWithEndpoint } from './bgp-manifest-builders.ts'
 import {
   buildPerNodeConfigs,
@@ -30,6 +31,10 @@ const NODE = 'node-1'
 /** The routers expect a packet only once a second, so they detect a failure later than the BFDProfile suggests. */
 const ROUTER_DETECTION_MS = 3000
 const CONFIGS = { ...GUIDE_ROUTER_CONFIGS, ...(await buildPerNodeConfigs()) }
+/** The guide rules out graceful restart with the listen range of a newer FRR, which then must only get its session back. */
+const GRACEFUL_ROUTERS: readonly RouterName[] = (await supportsRestartInListenRange())
+  ? ROUTERS
+  : ROUTERS.filter((name) => name !== 'frr')
 
 /** Returns the guide's configuration with a slower receive interval, and for BIRD with `bfd graceful`. */
 function buildRouterConfig(name: RouterName): string {
@@ -45,7 +50,9 @@ async function waitForSessions(): Promise<void> {
 }
 
 const objects = loadGuideObjects().map((object) => {
-  if (object['kind'] !== 'BGPPeer') return object
+  const isGraceful = GRACEFUL_ROUTERS.some((name) => name === getNestedString(object, 'metadata', 'name'))
+  if (object['kind'] !== 'BGPPeer' || !isGraceful) return object
+
   return { ...object, spec: { ...asRecord(object['spec']), gracefulRestart: { enabled: true } } }
 })
 writeNodes()
@@ -63,8 +70,8 @@ for (const { name, signal, downMs } of [
   { name: 'crashes and returns after BFD has timed out', signal: 'SIGKILL', downMs: ROUTER_DETECTION_MS + 500 },
   { name: 'is replaced', signal: 'SIGTERM', downMs: 0 },
 ] as const) {
-  test(`no router loses the route when the speaker ${name}`, async () => {
-    const monitors = ROUTERS.map((router) => ({
+  test(`no router with graceful restart loses the route when the speaker ${name}`, async () => {
+    const monitors = GRACEFUL_ROUTERS.map((router) => ({
       router,
       monitor: new RouteMonitor(fixture.host(router), POOL_ADDRESS),
     }))

@@ -10,13 +10,14 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { parseAllDocuments } from 'yaml'
 import { asRecord } from '../../../src/lib/unstructured.ts'
+import { replaceOrFail } from '../../framework/builders/replace-or-fail.ts'
 import { mention } from '../../framework/mention.ts'
 import { pollUntil, SLOW_POLLING, waitUntil } from '../../framework/netns/poll.ts'
 import { run } from '../../framework/netns/run-command.ts'
 import { getSandboxDirectory } from '../../framework/netns/sandbox.ts'
 import { BirdRouter } from '../../framework/routers/bird.ts'
 import { formatBirdProtocolName } from '../../framework/routers/bird-config.ts'
-import { FrrRouter } from '../../framework/routers/frr.ts'
+import { FrrRouter, supportsRestartInListenRange } from '../../framework/routers/frr.ts'
 import type { ReceivedRoute } from '../../framework/routers/router.ts'
 import { waitForSpeakerPeer } from './bfd-fixture.ts'
 import { BgpFixture } from './bgp-fixture.ts'
@@ -40,6 +41,12 @@ function parseManifests(text: string): Manifest[] {
   return parseAllDocuments(text).map((document) => asRecord(document.toJS()))
 }
 
+/** Returns the guide's BGPPeer for FRR, without graceful restart if the guide rules it out for this version. */
+async function readFrrPeer(): Promise<string> {
+  const peer = readGuideBlock('frr-peer.yaml')
+  return (await supportsRestartInListenRange()) ? peer : replaceOrFail(peer, /^ {2}enableGracefulRestart: .*\n/m, '')
+}
+
 const CASES = [
   {
     name: 'BIRD',
@@ -53,7 +60,7 @@ const CASES = [
     node: 'frr',
     kind: 'frr',
     config: readGuideBlock('frr.conf: the speaker') + readGuideBlock('frr.conf: the router'),
-    peer: readGuideBlock('frr-peer.yaml'),
+    peer: await readFrrPeer(),
   },
   {
     name: 'BIRD and the sourceAddress 127.0.0.2',
@@ -122,7 +129,7 @@ for (const [index, { name, node, kind, config, peer }] of CASES.entries()) {
     const objects = [...parseManifests(readGuideBlock('pool.yaml')), ...parseManifests(peer)]
     fixture.write('config', [buildNode(node, fixture.ipv4(node)), ...objects], manifests)
     fixture.write('web', buildServiceWithEndpoint('web', WEB), manifests)
-    const daemon = fixture.createRouter(kind, node, ['zebra'])
+    const daemon = fixture.createRouter(kind, node, ['mgmtd', 'zebra'])
     assert.ok(daemon instanceof BirdRouter || daemon instanceof FrrRouter)
     await daemon.startWithConfigText(config)
     let speaker = await fixture.startSpeaker(node, { manifests })
@@ -158,7 +165,9 @@ for (const [index, { name, node, kind, config, peer }] of CASES.entries()) {
       await waitForRoutes(node, WEB)
     })
 
-    await context.test('no route is withdrawn when the speaker is killed and restarted', async () => {
+    const isGraceful = peer.includes('enableGracefulRestart')
+    const outcome = isGraceful ? 'no route is withdrawn' : 'the routes return'
+    await context.test(`${outcome} when the speaker is killed and restarted`, async () => {
       const before = await countWithdrawals(index)
       assert.doesNotMatch(fixture.readLog(speaker), /bgpSessionConflict/)
       speaker.signal('SIGKILL')
@@ -169,7 +178,7 @@ for (const [index, { name, node, kind, config, peer }] of CASES.entries()) {
       // A withdrawal that the restart caused would reach the router before these routes.
       fixture.write('mail', buildServiceWithEndpoint('mail', MAIL), manifests)
       await waitForRoutes(node, [...WEB, ...MAIL])
-      assert.equal(await countWithdrawals(index), before)
+      if (isGraceful) assert.equal(await countWithdrawals(index), before)
       assert.doesNotMatch(fixture.readLog(speaker), /bgpSessionConflict/)
     })
 

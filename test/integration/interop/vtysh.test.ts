@@ -165,12 +165,18 @@ const COMMANDS: readonly Readonly<{ text: string; requiredFields: readonly strin
     requiredFields: ['[].peer string', '[].control-packet-input number', '[].session-down number'],
   },
 ]
+/** The shim keeps these fields of FRR 8 for existing scripts, although FRR 10 has dropped them. */
+const RETIRED_FIELDS = new Set(['.advertisedRoutes.*.bgpOriginCode string'])
+
 for (const { text, requiredFields, details } of COMMANDS) {
   test(`the output of the vtysh shim's "${text}" has only fields that FRR has, including all that scripts read`, async () => {
     const frrFields = new Set(await queryFrrShape(router, text.replace('PEER', nodeAddress)))
-    for (const field of details === undefined ? [] : await queryFrrShape(router, details)) frrFields.add(field)
+    const detailFields = details === undefined ? [] : await queryFrrShape(router, details)
+    // In the details, FRR 10 nests the list of paths one level deeper than FRR 8.
+    for (const field of detailFields) frrFields.add(field.replace('.routes.*.paths[]', '.routes.*[]'))
+
     const shimFields = new Set(await queryShimShape(text.replace('PEER', routerAddress)))
-    assert.deepEqual([...shimFields.difference(frrFields)], [])
+    assert.deepEqual([...shimFields.difference(frrFields).difference(RETIRED_FIELDS)], [])
     assert.deepEqual(
       requiredFields.filter((field) => !shimFields.has(field) || !frrFields.has(field)),
       [],

@@ -180,6 +180,8 @@ type Outage = Readonly<{
   /** First and last minute in which the alert fires. If absent, no alert fires. */
   speaker?: readonly [first: number, last: number]
   controller?: readonly [first: number, last: number]
+  /** A minute in which the result depends on the version of Prometheus. */
+  uncheckedMinute?: number
 }>
 const [BEGIN, LAST] = [10, 59]
 const OUTAGES: readonly Outage[] = [
@@ -196,12 +198,13 @@ const OUTAGES: readonly Outage[] = [
     isUp: (at) => at < BEGIN || at >= BEGIN + 20,
     speaker: [BEGIN + 5, BEGIN + 24],
     controller: [BEGIN + 15, BEGIN + 24],
+    uncheckedMinute: BEGIN + 24,
   },
   { name: 'misses a scrape', isUp: (at) => at !== BEGIN },
   { name: 'misses its first scrape', isUp: (at) => at !== 0 },
   { name: 'is down for four minutes while its node reboots', isUp: (at) => at < BEGIN || at >= BEGIN + 4 },
 ]
-for (const { name, isUp, ...fires } of OUTAGES) {
+for (const { name, isUp, uncheckedMinute, ...fires } of OUTAGES) {
   for (const { program, alert } of [
     { program: 'speaker', alert: 'MetalLBSpeakerDown' },
     { program: 'controller', alert: 'MetalLBControllerDown' },
@@ -217,7 +220,8 @@ for (const { name, isUp, ...fires } of OUTAGES) {
         { series: `up{${target}}`, values: formatSeriesValues(minutes.map((at) => Number(isUp(at)))) },
         { series: `metallb_build_info{program="${program}",${target}}`, values: formatSeriesValues(built) },
       ]
-      const moments = minutes.map((at) => ({ at, alerts: at >= first && at <= last ? [alert] : [] }))
+      const checkedMinutes = minutes.filter((at) => at !== uncheckedMinute)
+      const moments = checkedMinutes.map((at) => ({ at, alerts: at >= first && at <= last ? [alert] : [] }))
       await leader.assertAlerts(moments, extraSeries)
     })
   }
