@@ -110,7 +110,14 @@ const ERROR_CASES: readonly Readonly<{ name: string; text: string; code: string;
       text: 'a:\n\u00a0 b: 1',
       code: 'notYaml',
       offset: 3,
-      message: /^This line is indented with a no-break space \(U\+00A0\)/,
+      message: /^This line has a no-break space \(U\+00A0\)/,
+    },
+    {
+      name: 'a no-break space after a colon',
+      text: 'a: 1\nb:\u00a02\nc: 3',
+      code: 'notYaml',
+      offset: 5,
+      message: /^This line has a no-break space/,
     },
     {
       name: 'an unclosed bracket',
