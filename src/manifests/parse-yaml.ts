@@ -45,7 +45,7 @@ export function parseYamlDocument(text: string, aliases = createAliasState()): Y
 
   const [first, second] = documents
   const contents = first?.contents ?? null
-  const error = limitError ?? findSyntaxError(first)
+  const error = limitError ?? findSyntaxError(first, text)
   if (error) return { value: null, diagnostics: [error], contents }
 
   const { value, diagnostics } = convertYamlToJsonValue(contents, aliases)
@@ -96,16 +96,21 @@ function checkForDirective(text: string): TextDiagnostic | undefined {
   return offset < 0 ? undefined : createError('notYaml', message, offset)
 }
 
+const NO_BREAK_SPACE_MESSAGE = 'This line has a no-break space (U+00A0). Replace all of them with ordinary spaces.'
+
 /** Returns an error for indentation that was copied from a web page. YAML would read it as a part of a top-level key. */
 function checkForNoBreakSpace(text: string): TextDiagnostic | undefined {
   const offset = text.search(/^ ?\u00a0/m)
-  const message = 'This line is indented with a no-break space (U+00A0). Replace all of them with ordinary spaces.'
-  return offset < 0 ? undefined : createError('notYaml', message, offset)
+  return offset < 0 ? undefined : createError('notYaml', NO_BREAK_SPACE_MESSAGE, offset)
 }
 
-function findSyntaxError(document: Document.Parsed | undefined): TextDiagnostic | undefined {
+function findSyntaxError(document: Document.Parsed | undefined, text: string): TextDiagnostic | undefined {
   const [error] = document?.errors ?? []
-  return error && createError('notYaml', `This is not valid YAML: ${describeSyntaxError(error)}.`, error.pos[0])
+  if (!error) return undefined
+
+  const [start, end] = error.pos
+  if (text.slice(start, end).includes(':\u00a0')) return createError('notYaml', NO_BREAK_SPACE_MESSAGE, start)
+  return createError('notYaml', `This is not valid YAML: ${describeSyntaxError(error)}.`, start)
 }
 
 /**
