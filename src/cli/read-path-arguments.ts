@@ -3,10 +3,13 @@
 import { createReadStream, existsSync, realpathSync, type Stats, statSync } from 'node:fs'
 import { dirname, join, sep } from 'node:path'
 import { OperationalError } from '../lib/errors.ts'
-import { comparePaths, MAX_MANIFEST_BYTES, readFileIfChanged, walkManifestFiles } from '../manifests/find-files.ts'
+import { comparePaths, readFileIfChanged, walkManifestFiles } from '../manifests/find-files.ts'
 import type { NamedFileContent } from '../manifests/parse-manifest.ts'
 import { describeFileError } from '../manifests/store/errors.ts'
 import { runWithoutProgress } from './progress.ts'
+
+/** Maximum size of one input. The export of 10,000 Services with 50,000 Pods has at least 68 MB as JSON. */
+const MAX_MANIFEST_BYTES = 256 * 1024 * 1024
 
 export type UnreadablePathErrorKind = { code: 'unreadablePath'; path: string }
 
@@ -83,7 +86,7 @@ function listManifests(dir: string, onError: PathErrorHandler): readonly string[
 }
 
 function readFileBytes(path: string): Uint8Array | OperationalError<UnreadablePathErrorKind> {
-  const result = readFileIfChanged(path)
+  const result = readFileIfChanged(path, undefined, MAX_MANIFEST_BYTES)
   if (result.type === 'read') return result.bytes
   return result.type === 'refused'
     ? new OperationalError<UnreadablePathErrorKind>({ code: 'unreadablePath', path }, result.message)

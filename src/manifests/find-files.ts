@@ -6,11 +6,8 @@ import { getErrorCode } from '../lib/errors.ts'
 import type { ManifestProblemCode } from './problem-codes.ts'
 import { describeFileError } from './store/errors.ts'
 
-/**
- * Maximum size of a manifest file; larger files are rejected without being read. The export of 10,000 Services with
- * 50,000 Pods has at least 68 MB as JSON, and more with labels and annotations.
- */
-export const MAX_MANIFEST_BYTES = 256 * 1024 * 1024
+/** Maximum size of a file that a daemon reads. It has little memory, and JSON.parse blocks its event loop. */
+const MAX_DAEMON_FILE_BYTES = 32 * 1024 * 1024
 /**
  * Maximum number of manifests and directories to visit. Symbolic links can lead to the whole file system, or to the
  * same files by millions of paths.
@@ -24,10 +21,10 @@ export type FileReadResult =
   | Readonly<{ type: 'refused'; id: string; code: ManifestProblemCode; message: string }>
 
 /**
- * Reads a file unless its ID still equals `knownId`. The ID changes when the file is modified or replaced. Never
- * throws.
+ * Reads a file unless its ID still equals `knownId`. The ID changes when the file is modified or replaced. A file
+ * of more than `maxBytes` is refused without being read. Never throws.
  */
-export function readFileIfChanged(path: string, knownId?: string): FileReadResult {
+export function readFileIfChanged(path: string, knownId?: string, maxBytes = MAX_DAEMON_FILE_BYTES): FileReadResult {
   try {
     const stat = statSync(path, { bigint: true })
     const id = [stat.dev, stat.ino, stat.size, stat.mtimeNs, stat.ctimeNs].join('.')
@@ -36,8 +33,8 @@ export function readFileIfChanged(path: string, knownId?: string): FileReadResul
 
     // Reading a pipe that has no writer would block.
     if (!stat.isFile()) return { type: 'refused', id, code: 'unreadable', message: `${path} is not a regular file` }
-    if (stat.size > MAX_MANIFEST_BYTES) {
-      const message = `${path} has ${stat.size} bytes, which exceeds the limit of ${MAX_MANIFEST_BYTES}. Split it into several files.`
+    if (stat.size > maxBytes) {
+      const message = `${path} has ${stat.size} bytes, which exceeds the limit of ${maxBytes}. Split it into several files.`
       return { type: 'refused', id, code: 'tooLarge', message }
     }
 
