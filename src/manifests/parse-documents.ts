@@ -13,7 +13,7 @@ export type TextRange = Readonly<{ start: number; end: number }>
 
 /**
  * One YAML or JSON document. `value` is null if it is empty or cannot be read. YAML has either its syntax tree in
- * `contents` or, if it is a List, the ranges of its items in `itemRanges`. Offsets count from the start of the document.
+ * `contents` or, if it is a List, the ranges of its items in `itemRanges`. Offsets count from the document's start.
  */
 export type ParsedDocument = Readonly<{
   value: unknown
@@ -46,14 +46,15 @@ export function parseFirstDocument(
 const JSON_START_PATTERN = /^\s*\{\s*"/
 
 /**
- * Yields the ranges of the documents in a text. A document ends at a line of `---`, optionally followed by a comment. If
- * the text starts with JSON, its objects need no separator.
+ * Yields the ranges of the documents in a text. A document ends at a line of `---`, optionally followed by a comment.
+ * If the text starts with JSON, its objects need no separator.
  */
 export function* splitDocuments(text: string): Generator<TextRange> {
   let start = 0
   let isJsonStream = JSON_START_PATTERN.test(text)
 
-  // `}{"a` cannot occur within one JSON value: in a string, the quote would end it, and no letter may follow a string.
+  // A separator is a `---` line, or a `}` that is followed by `{"` and a letter. The latter cannot occur within one
+  // JSON value: inside a string, the quote would end that string, and no letter may follow a string.
   for (const separator of text.matchAll(/^---[^\S\r\n]*(?:#.*)?(?:\r?\n|$)|\}\s*(?=\{\s*"\w)/gm)) {
     const isBetweenObjects = separator[0].startsWith('}')
     isJsonStream &&= isBetweenObjects

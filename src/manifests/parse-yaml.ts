@@ -9,8 +9,8 @@ import { KUBECTL_SCHEMA } from './yaml-schema.ts'
 import { convertYamlToJsonValue, createAliasState, MAX_YAML_DEPTH, YAML_TOO_DEEP_MESSAGE } from './yaml-to-json.ts'
 
 /**
- * Result of parsing a YAML document. `value` is null if it is empty or cannot be read. `contents` is the syntax tree with
- * source positions.
+ * Result of parsing a YAML document. `value` is null if it is empty or cannot be read. `contents` is the syntax tree
+ * with source positions.
  */
 type YamlParseResult = Readonly<{ value: unknown; diagnostics: readonly TextDiagnostic[]; contents: ParsedNode | null }>
 
@@ -98,7 +98,7 @@ function checkForDirective(text: string): TextDiagnostic | undefined {
 
 const NO_BREAK_SPACE_MESSAGE = 'This line has a no-break space (U+00A0). Replace all of them with ordinary spaces.'
 
-/** Returns an error for indentation that was copied from a web page. YAML would read it as a part of a top-level key. */
+/** Returns an error for indentation that was copied from a web page. YAML would read it as part of a top-level key. */
 function checkForNoBreakSpace(text: string): TextDiagnostic | undefined {
   const offset = text.search(/^ ?\u00a0/m)
   return offset < 0 ? undefined : createError('notYaml', NO_BREAK_SPACE_MESSAGE, offset)
