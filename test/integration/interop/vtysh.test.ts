@@ -7,7 +7,7 @@ import '../../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { pollUntil, SLOW_POLLING } from '../../framework/netns/poll.ts'
+import { eventually, pollUntil, SLOW_POLLING } from '../../framework/netns/poll.ts'
 import { getSandboxDirectory } from '../../framework/netns/sandbox.ts'
 import { FrrRouter } from '../../framework/routers/frr.ts'
 import { isBgpAndBfdUp, waitForSpeakerPeer } from './bfd-fixture.ts'
@@ -75,6 +75,13 @@ await pollUntil(
   () => router.describe(),
   SLOW_POLLING,
 )
+// FRR sends its own routes a moment later.
+await eventually(async () => {
+  for (const family of ['ipv4', 'ipv6']) {
+    const text = await router.runCommand(`show bgp ${family} neighbors ${nodeAddress} advertised-routes json`)
+    assert.notDeepEqual(JSON.parse(text).advertisedRoutes ?? {}, {})
+  }
+})
 
 /** Matches JSON keys that are data, such as addresses and prefixes. */
 const DATA_KEY_PATTERN = /[.:]/
