@@ -28,7 +28,7 @@ export type ClusterView = Readonly<{
     ConfigStore,
     'model' | 'problems' | 'listReportedProblems' | 'updates' | 'staleParts' | 'objects' | 'previewMerge' | 'namespace'
   >
-  services: Pick<ServiceCache, 'values' | 'get' | 'foreign' | 'compatibility' | 'diagnosedOtherTypes'>
+  services: Pick<ServiceCache, 'values' | 'get' | 'foreign' | 'compatibility' | 'diagnosedOtherServices'>
   reservationStore: Pick<ReservationStore, 'retentionRecords' | 'reservations' | 'copyTo'>
   /** Returns the addresses in use by something other than a Service, such as a node or a gateway. */
   getExcludedAddresses(): ExcludedAddresses

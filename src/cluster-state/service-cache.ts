@@ -76,7 +76,7 @@ export class ServiceCache {
   readonly #entries = new Map<string, CachedService>()
   readonly #foreign = new Map<string, OtherClassService>()
   readonly #problems = new Map<string, readonly Problem[]>()
-  readonly #diagnosedOtherTypes = new Set<string>()
+  readonly #diagnosedOtherServices = new Set<string>()
 
   constructor({
     classes,
@@ -110,8 +110,8 @@ export class ServiceCache {
   }
 
   /** The keys of the Services of types other than LoadBalancer that can cause or change a finding. */
-  get diagnosedOtherTypes(): ReadonlySet<string> {
-    return this.#diagnosedOtherTypes
+  get diagnosedOtherServices(): ReadonlySet<string> {
+    return this.#diagnosedOtherServices
   }
 
   /** Returns the parse errors of all unparsable Services. */
@@ -124,14 +124,14 @@ export class ServiceCache {
     if (object.kind !== 'Service') return null
 
     const key = `${object.metadata.namespace}/${object.metadata.name}`
-    this.#diagnosedOtherTypes.delete(key)
+    this.#diagnosedOtherServices.delete(key)
     if (type === 'deleted') return this.#remove(key)
 
     const parsed = parseService(object, { fillDefaults: this.#fillDefaults, compatibility: this.compatibility })
     if (!parsed.ok) return this.#onUnparsable(object, key, parsed.problems)
 
     this.#problems.delete(key)
-    if (isDiagnosedOtherType(parsed.service, object)) this.#diagnosedOtherTypes.add(key)
+    if (isDiagnosedOtherType(parsed.service, object)) this.#diagnosedOtherServices.add(key)
 
     const isHandled =
       parsed.service.type !== 'LoadBalancer' || isHandledLoadBalancerClass(this.#classes, parsed.service)

@@ -30,7 +30,7 @@ export const CLI_EXECUTABLES = ['metallb', 'kubectl-metallb', 'kubectl_complete-
  * Modules that get a bundle of their own, which only the commands that need them load. Merely parsing these modules
  * would slow down `--help`.
  */
-const CLIENT_LIBRARY_BUNDLES = {
+const SEPARATE_BUNDLES = {
   '@kubernetes/client-node/dist/exec.js': 'kubernetes-exec.cjs',
   socks: 'socks.cjs',
   'string-width': 'string-width.cjs',
@@ -98,10 +98,10 @@ export async function buildCliBundle(cli: string): Promise<Metafile[]> {
       outfile: join(cli, 'main.cjs'),
       plugins: [
         LAZY_STRING_WIDTH,
-        ...Object.entries(CLIENT_LIBRARY_BUNDLES).map(([specifier, file]) => loadSeparately(specifier, `./${file}`)),
+        ...Object.entries(SEPARATE_BUNDLES).map(([specifier, file]) => loadSeparately(specifier, `./${file}`)),
       ],
     }),
-    ...Object.entries(CLIENT_LIBRARY_BUNDLES).map(([specifier, file]) =>
+    ...Object.entries(SEPARATE_BUNDLES).map(([specifier, file]) =>
       bundle({ entryPoints: [specifier], outfile: join(cli, file) }),
     ),
   ])
@@ -109,7 +109,7 @@ export async function buildCliBundle(cli: string): Promise<Metafile[]> {
   // Only the first metafile describes main.cjs, which must not contain the client library.
   const mainPackages = listBundledPackages([cliMetafiles[0]])
   if (mainPackages.some(({ name }) => name === '@kubernetes/client-node')) {
-    throw new Error('src/cli imports a module of @kubernetes/client-node that CLIENT_LIBRARY_BUNDLES does not list')
+    throw new Error('src/cli imports a module of @kubernetes/client-node that SEPARATE_BUNDLES does not list')
   }
 
   const page = await buildWebUi()

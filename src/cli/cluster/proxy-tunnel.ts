@@ -35,7 +35,11 @@ export function openTunnel(proxy: URL, server: URL, proxyTls: ConnectionOptions)
   socket.unref().setNoDelay().setKeepAlive(true, 15_000)
 
   void requestTunnel(socket, proxy, server).then(
-    () => proxyEnd.pipe(socket.on('error', (error) => tunnel.destroy(error))).pipe(proxyEnd),
+    () => {
+      socket.on('error', (error) => tunnel.destroy(error))
+      proxyEnd.pipe(socket)
+      socket.pipe(proxyEnd)
+    },
     (error: unknown) =>
       tunnel.destroy(new Error(`the proxy ${proxy.host} opened no tunnel: ${getErrorMessage(error)}`)),
   )

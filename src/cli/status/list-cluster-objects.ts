@@ -53,7 +53,7 @@ type ClusterListOptions = Readonly<{
   /** Limits the LoadBalancer Services and their status objects. */
   selection: ServiceSelection | undefined
   /** Resolves to the Services of other types that are needed, as `namespace/name`, or to null if all are. */
-  otherTypes: Promise<readonly string[] | null>
+  otherServiceKeys: Promise<readonly string[] | null>
 }>
 
 /** Collects why inputs of the diagnostics could not be read. */
@@ -123,7 +123,7 @@ export type ClusterObjects = Awaited<ReturnType<typeof listFactObjects>> &
  */
 export async function listClusterObjects(
   cluster: Cluster,
-  { namespace, toleratesMissingCrds, selection, otherTypes }: ClusterListOptions,
+  { namespace, toleratesMissingCrds, selection, otherServiceKeys }: ClusterListOptions,
   failures: ReadFailures,
 ): Promise<ClusterObjects> {
   const lister = new Lister(cluster)
@@ -135,7 +135,11 @@ export async function listClusterObjects(
   // All lists run concurrently. A failure of a required list is held back until the optional lists have ended.
   const competingManagers = new Map<string, string>()
   const required = Promise.allSettled([
-    listNeededServices((serviceScope) => lister.listServices(serviceScope, competingManagers), selection, otherTypes),
+    listNeededServices(
+      (serviceScope) => lister.listServices(serviceScope, competingManagers),
+      selection,
+      otherServiceKeys,
+    ),
     ...configResources
       .map((resource) => lister.listTrimmed(resource, scope))
       .map((listing) => (toleratesMissingCrds ? failures.tolerateMissingCrd(listing) : listing)),
@@ -204,7 +208,7 @@ export async function listClusterObjects(
 async function listNeededServices(
   list: (scope: ListScope) => Promise<readonly KubeObject[]>,
   selection: ClusterListOptions['selection'],
-  otherTypes: ClusterListOptions['otherTypes'],
+  otherServiceKeys: ClusterListOptions['otherServiceKeys'],
 ): Promise<readonly KubeObject[]> {
   if (selection?.name) return await list(selectServiceByKey(`${selection.namespace}/${selection.name}`))
 
@@ -219,7 +223,9 @@ async function listNeededServices(
   }
   if (selection) return loadBalancers
 
-  const otherScopes = (await otherTypes)?.map(selectServiceByKey) ?? [{ fieldSelector: 'spec.type!=LoadBalancer' }]
+  // If it is unknown which of the other Services are needed, all of them are listed.
+  const keys = await otherServiceKeys
+  const otherScopes = keys ? keys.map(selectServiceByKey) : [{ fieldSelector: 'spec.type!=LoadBalancer' }]
   const others = await Promise.all(otherScopes.map(list))
   return [loadBalancers, ...others].flat()
 }

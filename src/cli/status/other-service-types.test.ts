@@ -38,7 +38,7 @@ function publishCachedTypes(context: FakeCommandContext): void {
     cache.onEvent({ type: 'applied', object: trimmer.trim(service) ?? assert.fail() })
   }
 
-  publishReport(context, { diagnosedOtherTypes: [...cache.diagnosedOtherTypes] })
+  publishReport(context, { diagnosedOtherServices: [...cache.diagnosedOtherServices] })
 }
 
 async function listReadServices({ cluster, clock }: FakeCommandContext): Promise<string[]> {
@@ -89,16 +89,16 @@ const FALLBACK_CASES: readonly Readonly<{ name: string; arrange: (context: FakeC
   { name: 'the report is from an older controller', arrange: (context) => publishReport(context) },
   {
     name: 'the controller has too many to name',
-    arrange: (context) => publishReport(context, { diagnosedOtherTypes: null }),
+    arrange: (context) => publishReport(context, { diagnosedOtherServices: null }),
   },
   {
     name: 'the report names too many',
     arrange: (context) =>
-      publishReport(context, { diagnosedOtherTypes: Array.from({ length: MAX_LIST_ITEMS + 1 }, () => 'shop/gone') }),
+      publishReport(context, { diagnosedOtherServices: Array.from({ length: MAX_LIST_ITEMS + 1 }, () => 'shop/gone') }),
   },
   {
     name: 'the report has an invalid name',
-    arrange: (context) => publishReport(context, { diagnosedOtherTypes: [','] }),
+    arrange: (context) => publishReport(context, { diagnosedOtherServices: [','] }),
   },
   { name: 'no controller is the leader', arrange: ({ cluster }) => cluster.stopLeader() },
   {
@@ -115,7 +115,7 @@ const FALLBACK_CASES: readonly Readonly<{ name: string; arrange: (context: FakeC
 for (const { name, arrange } of FALLBACK_CASES) {
   test(`status reads all Services if ${name}`, async () => {
     const context = createCluster(WITH_EXTERNAL_IP)
-    publishReport(context, { diagnosedOtherTypes: [] })
+    publishReport(context, { diagnosedOtherServices: [] })
 
     arrange(context)
 
@@ -125,7 +125,7 @@ for (const { name, arrange } of FALLBACK_CASES) {
 
 test('status ignores a Service that was deleted after the report had named it', async () => {
   const context = createCluster({})
-  publishReport(context, { diagnosedOtherTypes: ['shop/gone'] })
+  publishReport(context, { diagnosedOtherServices: ['shop/gone'] })
 
   assert.deepEqual(await listReadServices(context), ['default/web'])
 })

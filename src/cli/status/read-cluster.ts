@@ -90,15 +90,15 @@ export async function readCluster(cluster: Cluster, clock: Clock, options: ReadO
 
   const controllerRead = readControllerState(cluster, { clock, failures, fresh: options.fresh })
   // A failure of `controllerRead` is ignored here, because `Promise.all` throws it below.
-  const otherTypes = controllerRead.then(
-    (state) => listNeededOtherTypes(state, failures, options),
+  const otherServiceKeys = controllerRead.then(
+    (state) => listNeededOtherServices(state, failures, options),
     () => [],
   )
 
   const [objects, reported, endpoints = null] = await Promise.all([
     listClusterObjects(
       cluster,
-      { namespace, toleratesMissingCrds: callerShowsMissingCrds, selection, otherTypes },
+      { namespace, toleratesMissingCrds: callerShowsMissingCrds, selection, otherServiceKeys },
       failures,
     ),
     controllerRead,
@@ -150,13 +150,13 @@ export async function readCluster(cluster: Cluster, clock: Clock, options: ReadO
  * Returns the Services other than LoadBalancers that must be read, as `namespace/name`. Returns null if no current
  * report names them, so that all must be read.
  */
-function listNeededOtherTypes(
+function listNeededOtherServices(
   { report }: ControllerState,
   { reasons }: ReadFailures,
   { service }: ReadOptions,
 ): readonly string[] | null {
-  if (!report?.diagnosedOtherTypes || reasons.ControllerReport !== undefined) return null
-  return [...report.diagnosedOtherTypes, ...(service ? [`${service.namespace}/${service.name}`] : [])]
+  if (!report?.diagnosedOtherServices || reasons.ControllerReport !== undefined) return null
+  return [...report.diagnosedOtherServices, ...(service ? [`${service.namespace}/${service.name}`] : [])]
 }
 
 /** Records the inputs that are unknown because a daemon does not provide them, even if every request has succeeded. */

@@ -98,16 +98,16 @@ export function buildControllerReport(
     ...(compatibility.length > 0 && { compatibility }),
     certificate: sources.certificate(),
     ...lookups,
-    diagnosedOtherTypes: listDiagnosedOtherTypes(sources.view),
+    diagnosedOtherServices: listDiagnosedOtherServices(sources.view),
     ...(findings.length > 0 && { findings }),
     ...(controlPlane.length > 0 && { controlPlane }),
     redactedObjects: doObjectsFit ? objects : null,
   }
 }
 
-/** Returns the report's field `diagnosedOtherTypes`. */
-export function listDiagnosedOtherTypes({ services: { diagnosedOtherTypes } }: ControllerView): string[] | null {
-  return diagnosedOtherTypes.size <= MAX_LIST_ITEMS ? [...diagnosedOtherTypes].toSorted() : null
+/** Returns the report's field `diagnosedOtherServices`. */
+export function listDiagnosedOtherServices({ services: { diagnosedOtherServices } }: ControllerView): string[] | null {
+  return diagnosedOtherServices.size <= MAX_LIST_ITEMS ? [...diagnosedOtherServices].toSorted() : null
 }
 
 /** FRR configuration can contain passwords, and only its presence is validated. */

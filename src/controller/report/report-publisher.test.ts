@@ -89,15 +89,15 @@ test('publishReports names a ClusterIP Service for as long as it has externalIPs
   const { clock, texts, apply, readLatest } = await startPublisher(t)
   apply(buildClusterIp('plain', []))
   await clock.advance(2000)
-  assert.deepEqual([readLatest()?.diagnosedOtherTypes, texts.length], [[], 1])
+  assert.deepEqual([readLatest()?.diagnosedOtherServices, texts.length], [[], 1])
 
   apply(buildClusterIp('web', ['192.0.2.1']))
   await clock.advance(2000)
-  assert.deepEqual(readLatest()?.diagnosedOtherTypes, ['shop/web'])
+  assert.deepEqual(readLatest()?.diagnosedOtherServices, ['shop/web'])
 
   apply(buildClusterIp('web', []))
   await clock.advance(2000)
-  assert.deepEqual(readLatest()?.diagnosedOtherTypes, [])
+  assert.deepEqual(readLatest()?.diagnosedOtherServices, [])
 })
 
 test('publishReports names no Service with externalIPs if it cannot name all', async (t) => {
@@ -106,7 +106,7 @@ test('publishReports names no Service with externalIPs if it cannot name all', a
   apply(...Array.from({ length: MAX_LIST_ITEMS + 1 }, (_, index) => buildClusterIp(`web-${index}`, ['192.0.2.1'])))
   await clock.advance(2000)
 
-  assert.equal(readLatest()?.diagnosedOtherTypes, null)
+  assert.equal(readLatest()?.diagnosedOtherServices, null)
 })
 
 test('publishReports soon corrects a failed webhook probe, and backs off while it keeps failing', async (t) => {

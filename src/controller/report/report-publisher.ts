@@ -13,7 +13,7 @@ import { type Clock, sleep } from '../../lib/clock.ts'
 import type { Log } from '../../lib/log.ts'
 import {
   buildControllerReport,
-  listDiagnosedOtherTypes,
+  listDiagnosedOtherServices,
   type ReportLookups,
   type ReportSources,
   runReportLookups,
@@ -119,7 +119,7 @@ class ReportWriter {
       view.configuration.problems,
       certificate()?.endMs,
       view.getFindings(),
-      listDiagnosedOtherTypes(view)?.join(),
+      listDiagnosedOtherServices(view)?.join(),
     ]
     const isUnchanged = inputs.every((input, index) => input === this.#writtenInputs[index])
     if (!mayWrite() || isUnchanged) return true

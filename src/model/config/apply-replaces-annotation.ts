@@ -13,22 +13,23 @@ import { addReplacementOverlaps, type ReplacementGraph } from './replaces-annota
 
 /**
  * Assigns addresses that two IPAddressPools share to the pool that replaces the other (metallb.io/replaces). Returns
- * the pools with all addresses of their specs (`full`), and without the addresses that newer pools take over (`inUse`).
+ * the pools with all addresses of their specs (`asWritten`), and without the addresses that newer pools take over
+ * (`inUse`).
  */
 export function applyPoolReplacements(
   pools: readonly Pool[],
   replacements: ReplacementGraph,
-): Readonly<{ full: readonly Pool[]; inUse: readonly Pool[] }> {
+): Readonly<{ asWritten: readonly Pool[]; inUse: readonly Pool[] }> {
   const overlappingPairs = replacements.listPairs(pools).filter(({ newer, older }) => doPoolsOverlap(newer, older))
 
-  const full = addReplacementOverlaps(pools, overlappingPairs)
+  const asWritten = addReplacementOverlaps(pools, overlappingPairs)
   const pairsByOlderName = Map.groupBy(overlappingPairs, ({ older }) => older.name)
 
-  const inUse = full.map((pool) => {
+  const inUse = asWritten.map((pool) => {
     const newerPools = pairsByOlderName.get(pool.name)?.map(({ newer }) => newer)
     return newerPools ? { ...pool, blocks: subtractPools(pool.blocks, newerPools) } : pool
   })
-  return { full, inUse }
+  return { asWritten, inUse }
 }
 
 /** Returns whether the pools share an address, so that subtracting `newer` removes or cuts a block of `older`. */

@@ -102,11 +102,11 @@ export function* loadConfigInSteps(
   yield
 
   // Where one pool replaces another (metallb.io/replaces), both list the same addresses. Advertisements are checked
-  // against the pools as they are written (`full`). In `poolsInUse`, each address belongs only to the newer pool.
+  // against the pools as they are written. In `poolsInUse`, each address belongs only to the newer pool.
   const parsedPools = yield* parseAll('IPAddressPool', (object, reporter) => parsePool(object, reporter, namespaces))
   const poolReplacements = new ReplacementGraph(index.list('IPAddressPool'), report, admission)
   yield
-  const { full, inUse } = applyPoolReplacements(
+  const { asWritten, inUse } = applyPoolReplacements(
     parsedPools.map(({ pool }) => pool),
     poolReplacements,
   )
@@ -127,7 +127,7 @@ export function* loadConfigInSteps(
 
   const aliases = parseCommunityAliases(index.list('Community'), report)
   const context = {
-    pools: new LabelIndex(full),
+    pools: new LabelIndex(asWritten),
     nodes: nodeIndex,
     aliases,
     aliasNames: [...aliases.keys()].toSorted(),

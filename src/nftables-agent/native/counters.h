@@ -8,7 +8,7 @@
 /* Adds the missing counters to the transaction. */
 void add_counters(const char *const *names, size_t count);
 
-/* Adds the packet count of each named counter of a table to the element of `sums` that has the same index. */
+/* Adds the packet count of each named counter of a table to the same element of `sums`. Takes at most 32 names. */
 void read_counters(const struct table *table, const char *const *names, size_t count, uint64_t *sums);
 
 #endif

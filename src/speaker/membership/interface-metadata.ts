@@ -7,10 +7,10 @@
 import { isUsableWithCarrier } from '../../l2/interface-filter.ts'
 import type { L2Responder } from '../../l2/responder.ts'
 import type { ConfigModel } from '../../model/config/config-model.ts'
-import type { Pool } from '../../model/pool/pool.ts'
+import { doesPoolOverlapNetwork, type Pool } from '../../model/pool/pool.ts'
 import { type Link, listAttachedNetworks } from '../../net/links.ts'
 import { getNeighborProtocol } from '../../net/neighbor-fast-path.ts'
-import { type Cidr, convertCidrToRange, doRangesOverlap } from '../../net/prefix.ts'
+import type { Cidr } from '../../net/prefix.ts'
 import type { SpeakerMetadata } from './node-meta.ts'
 
 /** The interface names that L2Advertisements list, and the pools that they announce. */
@@ -46,10 +46,7 @@ export function buildLinkMetadata(
   // The end of each list might not fit into the metadata, so the important entries come first. These are the networks
   // that have a pool, and the MACs of the links that have an address, because such links send most replies. A Set keeps
   // the first of two equal entries.
-  const hasPool = (network: Cidr) => {
-    const networkRange = convertCidrToRange(network)
-    return pools.some(({ blocks }) => blocks.some(({ range }) => doRangesOverlap(range, networkRange)))
-  }
+  const hasPool = (network: Cidr) => pools.some((pool) => doesPoolOverlapNetwork(pool, network))
   const networksByPriority = new Set([...networks.filter(hasPool), ...networks])
   const linksWithAddress = links.filter(({ addresses }) => addresses.length > 0)
   const macsByPriority = new Set([...listMacs(linksWithAddress), ...listMacs(links)])

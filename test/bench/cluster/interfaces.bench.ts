@@ -25,7 +25,9 @@ export async function bench(): Promise<readonly Measurement[]> {
   for (const { name, measure } of ROWS.filter((row) => isRowSelected(row.name))) {
     const figure = await measure(join(dist, 'metallb')).catch(reportCrash)
     measurements.push({ name, ...figure })
-    process.stderr.write(`${name}: ${formatAmount(figure.value, figure.unit)}${figure.note ? ` (${figure.note})` : ''}\n`)
+    process.stderr.write(
+      `${name}: ${formatAmount(figure.value, figure.unit)}${figure.note ? ` (${figure.note})` : ''}\n`,
+    )
   }
   return measurements
 }

@@ -162,7 +162,7 @@ function buildReport(): ShapeObject {
     webhookError: { value: null },
     speakerAccess: { value: [] },
     certificate: null,
-    diagnosedOtherTypes: [],
+    diagnosedOtherServices: [],
     backends: [],
   }
   return {
