@@ -34,14 +34,13 @@ export function openTunnel(proxy: URL, server: URL, proxyTls: ConnectionOptions)
   // An idle tunnel must not keep the process alive. During a request, the timeout's timer keeps it alive.
   socket.unref().setNoDelay().setKeepAlive(true, 15_000)
 
-  void requestTunnel(socket, proxy, server).then(
-    () => {
-      socket.on('error', (error) => tunnel.destroy(error))
-      proxyEnd.pipe(socket)
-      socket.pipe(proxyEnd)
-    },
-    (error: unknown) =>
-      tunnel.destroy(new Error(`the proxy ${proxy.host} opened no tunnel: ${getErrorMessage(error)}`)),
+  const forward = (): void => {
+    socket.on('error', (error) => tunnel.destroy(error))
+    proxyEnd.pipe(socket)
+    socket.pipe(proxyEnd)
+  }
+  void requestTunnel(socket, proxy, server).then(forward, (error: unknown) =>
+    tunnel.destroy(new Error(`the proxy ${proxy.host} opened no tunnel: ${getErrorMessage(error)}`)),
   )
 
   // Without TLS, the agent uses this stream as its socket, and calls these methods of `net.Socket` on it.
