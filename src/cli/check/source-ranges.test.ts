@@ -53,6 +53,11 @@ runWarningCases(collectProblems, ['unrestrictedAddress'], {
   options: { ...DEFAULT_CHECK_OPTIONS, networks: [buildClusterNetwork('Service', '10.96.0.0/12')] },
   cases: [
     {
+      name: 'check warns about a single-stack Service whose source ranges are all of the other family',
+      objects: [buildService('SingleStack', 'fd00::/8')],
+      expected: [WARNING],
+    },
+    {
       name: 'check accepts IPv4 source ranges of a Service that prefers dual stack in an IPv4 cluster',
       objects: [buildService('PreferDualStack', '10.0.0.0/8')],
       expected: [],
