@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Checks for dual-stack Services whose source ranges leave one IP family open to all clients. */
+/** Checks for Services whose source ranges leave an IP family open to all clients. */
 
 import { buildLintWarning, type LintContext } from '../../diagnostics/lint/lint-context.ts'
 import { explainOpenFamily } from '../../diagnostics/source-restrictions.ts'
@@ -10,7 +10,7 @@ import { listPossibleFamilies } from '../api-server-defaults.ts'
 import { findClusterFamilies } from './missing-facts.ts'
 
 /**
- * Yields a warning for each dual-stack Service whose source ranges omit an IP family. A Service with PreferDualStack
+ * Yields a warning for each Service whose source ranges omit one of its IP families. A Service with PreferDualStack
  * counts as dual-stack unless the cluster is known to have only one family.
  */
 export function* checkSourceRanges(context: LintContext): Generator<Problem> {
@@ -21,12 +21,16 @@ export function* checkSourceRanges(context: LintContext): Generator<Problem> {
     const object = objects.get(buildObjectKey('Service', service.namespace, service.name))
     if (!object || !service.sourceRanges) continue
 
-    const dualStack = listPossibleFamilies(service, object, clusterFamilies).find(({ length }) => length === 2)
-    for (const family of dualStack ?? []) {
+    const possible = listPossibleFamilies(service, object, clusterFamilies)
+    const dualStack = possible.find(({ length }) => length === 2)
+    const certain = possible.length === 1 ? possible[0] : undefined
+
+    for (const family of certain ?? dualStack ?? []) {
       const cause = explainOpenFamily(service, family)
       if (!cause) continue
 
-      const message = `With dual stack, the ${IP_FAMILY_NAMES[family]} address is open to all clients. ${cause}`
+      const opening = dualStack ? 'With dual stack, the' : 'The'
+      const message = `${opening} ${IP_FAMILY_NAMES[family]} address is open to all clients. ${cause}`
       yield buildLintWarning(object, { field: 'spec.loadBalancerSourceRanges', code: 'unrestrictedAddress', message })
     }
   }
