@@ -32,11 +32,14 @@ class DaemonProcess {
   readonly #child: ChildProcess
   readonly #closed: Promise<unknown[]>
 
-  constructor(args: readonly string[], env: NodeJS.ProcessEnv = {}) {
+  constructor(context: TestContext, args: readonly string[], env: NodeJS.ProcessEnv = {}) {
     const child = spawn(process.execPath, [METALLB_MAIN, ...args], {
       stdio: ['ignore', 'pipe', 'inherit'],
       env: { ...process.env, ...env },
     })
+    // A daemon that outlives a failed test would keep the test process alive.
+    context.after(() => child.kill('SIGKILL'))
+
     this.#child = child
     this.#closed = once(child, 'close')
     createInterface({ input: child.stdout }).on('line', (line) => this.lines.push(JSON.parse(line)))
@@ -96,7 +99,7 @@ describe('a daemon whose kubeconfig or another required file is missing or unusa
       const port = await findFreePort()
       const flags = ['--port=0', `--health-probe-port=${port}`, `--run-dir=${directory}/run`, '--webhook-mode=disabled']
 
-      const daemon = new DaemonProcess(['controller', ...flags], { KUBECONFIG: kubeconfig })
+      const daemon = new DaemonProcess(context, ['controller', ...flags], { KUBECONFIG: kubeconfig })
       const { level, msg } = await daemon.waitForLog(expectedMessage)
 
       assert.equal(level, 'error')
@@ -121,7 +124,7 @@ describe('a daemon whose kubeconfig or another required file is missing or unusa
     const flags = ['--node-name=n', `--manifests=${directory}`, `--run-dir=${directory}/run`]
     const memberlistFlags = ['--ml-bindaddr=127.0.0.1', `--ml-secret-key-path=${directory}`]
 
-    const daemon = new DaemonProcess(['speaker', ...flags, ...memberlistFlags])
+    const daemon = new DaemonProcess(context, ['speaker', ...flags, ...memberlistFlags])
 
     await daemon.waitForLog(/^the memberlist key \S+ is empty; startup is blocked until this is fixed$/)
     assert.equal(await daemon.stop(), 0)

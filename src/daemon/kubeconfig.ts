@@ -1,9 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Loads the kubeconfig of a daemon, which may contain only static credentials. */
 
-import { existsSync, readFileSync } from 'node:fs'
+import { existsSync } from 'node:fs'
 import { delimiter, dirname, resolve } from 'node:path'
-import { createKubeConfigError, type DataOrFile, type KubeConfig, parseServerUrl } from '../kube/config.ts'
+import {
+  createKubeConfigError,
+  type DataOrFile,
+  type KubeConfig,
+  parseServerUrl,
+  readRequiredFile,
+} from '../kube/config.ts'
 import { getErrorMessage } from '../lib/errors.ts'
 import { isRecord, tryParseJson, type UnstructuredObject } from '../lib/unstructured.ts'
 
@@ -73,8 +79,10 @@ async function readFile(path: string): Promise<KubeconfigFile> {
 }
 
 async function parseFile(path: string): Promise<unknown> {
+  const bytes = readRequiredFile(path, 'a kubeconfig')
+
   try {
-    return await parse(readFileSync(path))
+    return await parse(bytes)
   } catch (thrown) {
     throw createKubeConfigError(`${path}: ${getErrorMessage(thrown)}; expected a kubeconfig in YAML or JSON`, thrown)
   }

@@ -76,15 +76,18 @@ type InClusterOptions = Readonly<{ root?: string; env?: Readonly<Record<string, 
  * empty; `what` describes the expected content in the message.
  */
 export function readDataOrFile(source: DataOrFile, what: string): string {
-  if ('text' in source) return source.text
+  return 'text' in source ? source.text : readRequiredFile(source.file, what).toString()
+}
 
+/** Returns the bytes of a file. Throws like `readDataOrFile`. */
+export function readRequiredFile(path: string, what: string): Buffer {
   try {
-    const text = readFileSync(source.file, 'utf8')
-    if (text.trim() === '') throw new Error('it is empty')
-    return text
+    const bytes = readFileSync(path)
+    if (bytes.toString().trim() === '') throw new Error('it is empty')
+    return bytes
   } catch (thrown) {
     const reason = MESSAGE_BY_ERRNO[getErrorCode(thrown)] ?? getErrorMessage(thrown)
-    throw createKubeConfigError(`cannot read ${source.file}: ${reason}; expected ${what}`, thrown)
+    throw createKubeConfigError(`cannot read ${path}: ${reason}; expected ${what}`, thrown)
   }
 }
 
