@@ -16,8 +16,10 @@ type YamlParseResult = Readonly<{ value: unknown; diagnostics: readonly TextDiag
 
 /** Maximum number of tokens in one YAML document or item of a List. Their syntax tree needs half a gigabyte. */
 const MAX_TOKENS = 2_000_000
-
-const TOO_LARGE_MESSAGE = `This YAML document exceeds the limit of ${MAX_TOKENS} tokens here, so it was not read. Split it, or write it as valid JSON.`
+/** Real manifests have at most 0.58 tokens per character. Slow text such as `[1],[1],` has twice as many. */
+const MAX_TOKENS_PER_CHARACTER = 0.75
+/** A document may have this many tokens however dense it is. */
+const MIN_TOKEN_LIMIT = 750_000
 
 // `strict` is off because kubectl's parser is equally lenient. Duplicate keys are detected later, in linear time.
 const OPTIONS = {
@@ -66,6 +68,7 @@ function compose(text: string): Composed {
   const parser = new Parser()
   const composer = new Composer(OPTIONS)
   const documents: Document.Parsed[] = []
+  const maxTokens = Math.min(MAX_TOKENS, Math.max(MIN_TOKEN_LIMIT, Math.floor(text.length * MAX_TOKENS_PER_CHARACTER)))
   let tokens = 0
 
   for (const lexeme of new Lexer().lex(text)) {
@@ -76,8 +79,9 @@ function compose(text: string): Composed {
     if (parser.stack.length > MAX_YAML_DEPTH + 2) {
       return { documents: [], limitError: createError('tooDeep', YAML_TOO_DEEP_MESSAGE, parser.offset) }
     }
-    if (tokens > MAX_TOKENS) {
-      return { documents: [], limitError: createError('tooLarge', TOO_LARGE_MESSAGE, parser.offset) }
+    if (tokens > maxTokens) {
+      const message = `This YAML document exceeds the limit of ${maxTokens} tokens here, so it was not read. Split it, or write it as valid JSON.`
+      return { documents: [], limitError: createError('tooLarge', message, parser.offset) }
     }
   }
 
