@@ -37,7 +37,9 @@ const FOLDER = join(ROOT, 'test', flags.folder)
 async function measure(file: string, rows = flags.rows): Promise<readonly Measurement[]> {
   const env = buildBenchEnv(flags.record ? 'record' : flags.brief ? 'test' : 'bench', rows)
   const launch = flags.wrapper === undefined ? {} : { execPath: flags.wrapper, execArgv: [process.execPath] }
-  const child = fork(join(import.meta.dirname, 'bench-subprocess.ts'), [join(FOLDER, file)], { env, ...launch })
+  // JSON, the default serialization, would turn the NaN of a failed measurement into null.
+  const options = { env, serialization: 'advanced', ...launch } as const
+  const child = fork(join(import.meta.dirname, 'bench-subprocess.ts'), [join(FOLDER, file)], options)
 
   return await new Promise((resolve, reject) => {
     let measurements: readonly Measurement[] | undefined

@@ -36,7 +36,6 @@ const GROWTH_CASES: Readonly<Record<string, readonly StoredShapeName[]>> = {
   'get pools': ['tenants'],
   'get nodes': ['usual'],
   'get peers': ['nodePeers'],
-  peers: ['nodePeers'],
   'explain svc/svc-0': ['usual', 'sharedAddress'],
   'explain svc/tenant-0/svc-0': ['tenants'],
   'explain svc/svc-30': ['exhaustedPool'],
