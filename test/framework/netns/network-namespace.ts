@@ -98,6 +98,11 @@ export class EthernetTap {
     this.#process.stdin?.write(`${encodeHex(frame)}\n`)
   }
 
+  /** Waits until all frames are sent. On a busy machine, a few hundred frames can take a second. */
+  async waitUntilSent(): Promise<void> {
+    await waitUntil(() => this.#unsent === 0, 'frames to be sent')
+  }
+
   /** Removes and returns the frames captured since the last call. */
   drainFrames(): Uint8Array[] {
     return this.#frames.splice(0)
@@ -107,7 +112,7 @@ export class EthernetTap {
    * Waits until all frames are sent and none has arrived for `quietMs`, then removes and returns the captured frames.
    */
   async drainWhenIdle(quietMs = 100): Promise<Uint8Array[]> {
-    await waitUntil(() => this.#unsent === 0, 'frames to be sent')
+    await this.waitUntilSent()
 
     let countBeforeWait: number
     do {

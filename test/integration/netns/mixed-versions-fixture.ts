@@ -102,6 +102,7 @@ export class MixedVersionsFixture {
     await tap.ready
     tap.drainFrames()
     for (const { ip } of PROBED_ADDRESSES) tap.send(encodeRequest(ip, clientMac))
+    await tap.waitUntilSent()
     await sleep(REPLY_WAIT_MS)
 
     const announcers = new Map(PROBED_ADDRESSES.map(({ ip }) => [ip, new Set<string>()]))

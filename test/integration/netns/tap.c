@@ -42,6 +42,9 @@ int main(int argc, char **argv) {
       .sll_family = AF_PACKET, .sll_protocol = htons(ETH_P_ALL), .sll_ifindex = (int)if_nametoindex(argv[1])};
   int fd = socket(AF_PACKET, SOCK_RAW, 0);
   if (fd < 0 || bind(fd, (struct sockaddr *)&address, sizeof address) != 0) return perror("tap"), 1;
+  /* The default buffer holds about 256 frames, fewer than the replies to a burst of requests. */
+  int buffer_bytes = 4 << 20;
+  setsockopt(fd, SOL_SOCKET, SO_RCVBUF, &buffer_bytes, sizeof buffer_bytes);
   puts("ready");
   struct pollfd both[] = {{.fd = 0, .events = POLLIN}, {.fd = fd, .events = POLLIN}};
   char line[4200];
