@@ -126,7 +126,10 @@ const ERROR_CASES: readonly Readonly<{ name: string; text: string; code: string;
       offset: 8,
       message: /^This is not valid YAML: flow sequence .* end with a \]/,
     },
-    { name: 'an unclosed quote', text: 'a: "x', code: 'notYaml', offset: 5, message: /closing "quote/ },
+    { name: 'an unclosed quote', text: 'a: "x', code: 'notYaml', offset: 3, message: /quote is still open/ },
+    { name: 'an unindented line in brackets', text: 'a: [1,\n2]', code: 'notYaml', offset: 7, message: /or indent/ },
+    { name: 'an unindented line in quotes', text: "a: 'x\ny'", code: 'notYaml', offset: 3, message: /or indent/ },
+    { name: 'a line that ends with CR', text: 'a: 1 # b\rc: 2\n', code: 'notYaml', offset: 8, message: /LF or CRLF/ },
     {
       name: 'two colons on one line',
       text: 'a: b: c',

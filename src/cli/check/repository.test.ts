@@ -89,6 +89,34 @@ const CASES: readonly Readonly<{ name: string; files: Files; expected: readonly 
     skippedCount: 0,
   },
   {
+    name: 'check warns about a malformed Namespace or Node',
+    files: {
+      'a.yaml': NAMESPACE.replace('metadata', ' metadata'),
+      'b.yaml': NAMESPACE.replace('apiVersion: v1\n', ''),
+      'c.json': '{"apiVersion": "v1", "kind": "Node", "metadata": {"name": "a", "labels": {"rack": 1}}}',
+      'p.yaml': LAN,
+    },
+    expected: ['a.yaml:2 warning notYaml', 'b.yaml:1 warning notAnObject', 'c.json:1 warning invalidMetadata'],
+    skippedCount: 3,
+  },
+  {
+    name: 'check skips the template of a Namespace without a warning',
+    files: {
+      'a.yaml': 'apiVersion: v1\nkind: Namespace\nmetadata:\n  name: {{ .Values.name }}\n',
+      'b.yaml': NAMESPACE.replace('apps', '"${NAME}"'),
+      'c.yaml': NAMESPACE.replace('apps', '$NAME'),
+      'p.yaml': LAN,
+    },
+    expected: [],
+    skippedCount: 3,
+  },
+  {
+    name: 'check skips the copies and examples in hidden directories',
+    files: { '.terraform/modules/p.yaml': buildPoolYaml('lan', '7'), 'a/.venv/t.yaml': CHART, 'p.yaml': LAN },
+    expected: [],
+    skippedCount: 0,
+  },
+  {
     name: 'check warns once about Helm templates and does not report objects that they may define as missing',
     files: {
       'c/templates/a.yaml': CHART,
@@ -302,6 +330,19 @@ for (const { name, documents, expected } of VERDICT_CASES) {
 test('check suggests rendering one overlay when two define the same object', async () => {
   const { text } = await checkRepository({ 'staging/p.yaml': LAN, 'production/p.yaml': LAN.replace('/28', '/27') })
   assert.match(text, /\[duplicateObject\]\n.*kubectl kustomize DIR \| metallb check -"/s)
+})
+
+test('check names the hidden directories that it skips, and reads those that are arguments', async (context) => {
+  const directory = mkdtempSync(join(tmpdir(), 'metallb-repository-'))
+  context.after(() => rmSync(directory, { recursive: true }))
+  for (const name of ['.git', '.github', '.gitops']) mkdirSync(join(directory, name))
+  writeFileSync(join(directory, '.gitops/p.yaml'), buildPoolYaml('lan', '7'))
+
+  const skipped = await runCheck([directory], { ...OPTIONS, output: 'text' })
+  const named = await runCheck([directory, join(directory, '.gitops/')], { ...OPTIONS, output: 'text' })
+
+  assert.deepEqual(skipped.notChecked, [`${join(directory, '.gitops')}. Name a hidden directory or link to check it.`])
+  assert.deepEqual([skipped.status, named.status, named.notChecked], [0, 1, []])
 })
 
 type ReportedProblem = Readonly<{ file: string; line: number; severity: string; code: string }>

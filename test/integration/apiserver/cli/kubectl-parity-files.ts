@@ -6,13 +6,15 @@ type Content = string | Uint8Array
 
 /**
  * `input` is the content of one file, or the files of a directory by path. `codes` are the problems that the CLI reports
- * while it reads them. Unless kubectl refuses the input, both programs must read the same objects.
+ * while it reads them. Unless kubectl refuses the input, both programs must read the same objects. The exception is an
+ * input with a `cause`, which only kubectl reads. The CLI's message must then match that pattern.
  */
 type FileCase = Readonly<{
   name: string
   input: Content | ReadonlyMap<string, Content>
   codes?: readonly string[]
   isRefused?: true
+  cause?: RegExp
 }>
 
 const buildPoolYaml = (metadata: string, rest = '') =>
@@ -33,6 +35,7 @@ const encodeUtf16 = (text: string) => Buffer.from(`\ufeff${text}`, 'utf16le')
 
 const POOL = buildPoolYaml('name: a')
 const OTHER_POOL = buildPoolYaml('name: b')
+const NAMESPACE = 'apiVersion: v1\nkind: Namespace\nmetadata: {name: apps}\n'
 const SERVICE = buildServiceYaml('', '')
 const JSON_POOLS = [buildPool('a', { note: '} {"b": 1}\n{' }), buildPool('b'), buildPool('c')]
 const OTHER_ADDRESSES = '{addresses: [198.51.100.0/28]}'
@@ -55,6 +58,8 @@ const ENCODINGS: readonly FileCase[] = [
   { name: 'big-endian UTF-16', input: encodeUtf16(POOL).swap16() },
   { name: 'JSON in UTF-16', input: encodeUtf16(JSON.stringify(buildPool('a'))) },
   { name: 'a comment in Latin-1', input: Buffer.from(`# Büro\n${POOL}`, 'latin1'), codes: ['notText'] },
+  { name: 'CR as its line ending', input: POOL.replaceAll('\n', '\r'), codes: ['notYaml'], cause: /LF or CRLF/ },
+  { name: 'JSON with CR as its line ending', input: JSON.stringify(buildPool('a'), null, 2).replaceAll('\n', '\r') },
   {
     name: 'UTF-16 without a byte order mark',
     input: Buffer.from(POOL, 'utf16le'),
@@ -80,6 +85,12 @@ const DOCUMENTS: readonly FileCase[] = [
   { name: 'a %YAML 1.2 directive', input: `%YAML 1.2\n---\n${POOL}`, codes: ['notYaml'], isRefused: true },
   { name: 'a tab used as indentation', input: POOL.replace('\n  ', '\n\t'), codes: ['notYaml'], isRefused: true },
   { name: 'a tab inside a flow mapping', input: POOL.replace('metadata: {', 'metadata: {\n\t\n  ') },
+  ...['[\n  192.0.2.0/28\n  ]', '[192.0.2.0/29,\n192.0.2.8/29]', '["192.0.2.0/\\\n28"]'].map((value) => ({
+    name: `the unindented continuation line in ${JSON.stringify(value)}`,
+    input: POOL.replace('[192.0.2.0/28]', value),
+    codes: ['notYaml'],
+    cause: /Close it, or indent/,
+  })),
   { name: 'one JSON object on each line', input: JSON_POOLS.map((pool) => `${JSON.stringify(pool)}\n`).join('') },
   {
     name: 'JSON objects with nothing between them',
@@ -98,10 +109,10 @@ const DOCUMENTS: readonly FileCase[] = [
     input: `${buildPoolYaml('name: a', `status: {assignedIPv4: [${'1, '.repeat(60_000)}1]}\n`)}---\n${OTHER_POOL}`,
   },
   {
-    name: 'hidden files and directories',
+    name: 'a hidden file',
     input: new Map([
       ['.a.yaml', POOL],
-      ['.config/b.yaml', OTHER_POOL],
+      ['config/b.yaml', OTHER_POOL],
       ['c.yaml.txt', buildPoolYaml('name: c')],
     ]),
   },
@@ -176,6 +187,7 @@ const UNKNOWN_KINDS = {
   'a pool without its API group': POOL.replace('metallb.io/v1beta1', 'v1'),
   'kind: list': buildListYaml([POOL]).replace('List', 'list'),
   'kind: service': SERVICE.replace('Service', 'service'),
+  'kind: namespace': NAMESPACE.replace('Namespace', 'namespace'),
   'apiVersion: V1': SERVICE.replace('v1', 'V1'),
   'apiVersion: core/v1': SERVICE.replace('v1', 'core/v1'),
 }
@@ -183,6 +195,7 @@ const UNKNOWN_FIELDS = {
   'an unknown status field': `${POOL}status: {a: b}\n`,
   'an unknown spec field': `${POOL}  auto: true\n`,
   'annotations outside metadata': buildServiceYaml('', '', 'annotations: {a: b}\n'),
+  'the labels of a Namespace outside metadata': `${NAMESPACE}labels: {a: b}\n`,
   'a misspelt metadata field': buildServiceYaml(', anotations: {a: b}', ''),
   'a misspelt spec field': buildServiceYaml('', ', loadBalancerIp: 192.0.2.1'),
   'a capital letter in the field type': SERVICE.replace('type', 'Type'),
@@ -197,6 +210,9 @@ const OBJECTS: readonly FileCase[] = [
   },
   { name: 'a missing kind', input: POOL.replace(/kind.*\n/, ''), codes: ['notAnObject'], isRefused: true },
   { name: 'a missing name', input: buildPoolYaml('labels: {}'), codes: ['noName'], isRefused: true },
+  ...listRefusals({ 'a Namespace with invalid YAML': NAMESPACE.replace('}', '') }, 'notYaml'),
+  ...listRefusals({ 'a Namespace without a name': NAMESPACE.replace('name: apps', '') }, 'noName'),
+  ...listRefusals({ 'a number as a label': NAMESPACE.replace('}', ', labels: {tier: 1}}') }, 'invalidMetadata'),
   ...listRefusals(UNKNOWN_KINDS, 'unknownKind'),
   ...listRefusals(UNKNOWN_FIELDS, 'unknownField'),
 ]

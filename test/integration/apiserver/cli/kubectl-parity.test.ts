@@ -59,8 +59,10 @@ function selectWrittenFields({ kind, metadata: { name, labels, annotations }, sp
   return { kind, name, labels: { ...labels }, annotations: written, spec: kind === 'Service' ? null : spec }
 }
 
-for (const { name, input, codes = [], isRefused = false } of FILE_CASES) {
-  test(`the CLI and kubectl ${isRefused ? 'both refuse' : 'read the same objects from'} a file with ${name}`, async () => {
+for (const { name, input, codes = [], isRefused = false, cause } of FILE_CASES) {
+  const agreement = `the CLI and kubectl ${isRefused ? 'both refuse' : 'read the same objects from'}`
+
+  test(`${cause ? 'the CLI explains why it cannot read' : agreement} a file with ${name}`, async () => {
     const isOneFile = typeof input === 'string' || input instanceof Uint8Array
     const directory = writeDirectory(isOneFile ? [['a.yaml', input]] : input)
 
@@ -72,8 +74,12 @@ for (const { name, input, codes = [], isRefused = false } of FILE_CASES) {
       problems.map(({ code }) => code),
       codes,
     )
-    if (objects === null) {
-      assert.equal((await runCheck([directory], CHECK_OPTIONS)).status, 1)
+    if (cause) {
+      assert.match(problems[0]?.message ?? '', cause)
+    } else if (objects === null) {
+      // A malformed Namespace is only a warning.
+      const strict = typeof input === 'string' && input.includes('kind: Namespace')
+      assert.equal((await runCheck([directory], { ...CHECK_OPTIONS, strict })).status, 1)
     } else {
       const ours = entries.map(({ object }) => object && selectWrittenFields(object))
       assert.deepEqual(ours, objects.map(selectWrittenFields))
