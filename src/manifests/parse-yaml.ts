@@ -3,7 +3,7 @@
  * Parses one YAML document with kubectl's semantics. The library's lexer, parser and composer are driven step by step,
  * so that malicious input is rejected early: time and memory grow with the number of tokens and the nesting depth.
  */
-import { Composer, type Document, Lexer, type ParsedNode, Parser, type YAMLError } from 'yaml'
+import { Composer, CST, type Document, Lexer, type ParsedNode, Parser, type YAMLError } from 'yaml'
 import type { TextDiagnostic } from './problem-codes.ts'
 import { KUBECTL_SCHEMA } from './yaml-schema.ts'
 import { convertYamlToJsonValue, createAliasState, MAX_YAML_DEPTH, YAML_TOO_DEEP_MESSAGE } from './yaml-to-json.ts'
@@ -35,19 +35,19 @@ const OPTIONS = {
  * document share `aliases`.
  */
 export function parseYamlDocument(text: string, aliases = createAliasState()): YamlParseResult {
-  const lineError = checkForDirective(text) ?? checkForNoBreakSpace(text)
+  const lineError = checkForUnsupportedLine(text)
   if (lineError) return { value: null, diagnostics: [lineError], contents: null }
 
   const stackTraceLimit = Error.stackTraceLimit
   // The library creates an Error for each syntax error, up to one per character. Capturing their stack traces would
   // take seconds.
   Error.stackTraceLimit = 0
-  const { documents, limitError } = compose(text)
+  const { documents, earlyError } = compose(text)
   Error.stackTraceLimit = stackTraceLimit
 
   const [first, second] = documents
   const contents = first?.contents ?? null
-  const error = limitError ?? findSyntaxError(first, text)
+  const error = earlyError ?? findSyntaxError(first, text)
   if (error) return { value: null, diagnostics: [error], contents }
 
   const { value, diagnostics } = convertYamlToJsonValue(contents, aliases)
@@ -58,11 +58,11 @@ export function parseYamlDocument(text: string, aliases = createAliasState()): Y
   return { value, diagnostics: [...diagnostics, createError('notYaml', message, second.range[0])], contents }
 }
 
-type Composed = Readonly<{ documents: readonly Document.Parsed[]; limitError?: TextDiagnostic }>
+type Composed = Readonly<{ documents: readonly Document.Parsed[]; earlyError?: TextDiagnostic }>
 
 /**
  * Builds the syntax trees of a YAML text: the lexer feeds the parser, which feeds the composer. The limits on depth and
- * tokens are checked after each lexeme, and exceeding one ends the parsing with `limitError`.
+ * tokens are checked after each lexeme. Exceeding one ends the parsing with `earlyError`, and so does an open value.
  */
 function compose(text: string): Composed {
   const parser = new Parser()
@@ -72,16 +72,20 @@ function compose(text: string): Composed {
   let tokens = 0
 
   for (const lexeme of new Lexer().lex(text)) {
+    if (isOpenValue(lexeme)) {
+      return { documents: [], earlyError: createError('notYaml', OPEN_VALUE_MESSAGE, parser.offset) }
+    }
+
     for (const token of parser.next(lexeme)) documents.push(...composer.next(token))
     tokens++
 
     // The parser stack holds the document, its open collections and the current scalar.
     if (parser.stack.length > MAX_YAML_DEPTH + 2) {
-      return { documents: [], limitError: createError('tooDeep', YAML_TOO_DEEP_MESSAGE, parser.offset) }
+      return { documents: [], earlyError: createError('tooDeep', YAML_TOO_DEEP_MESSAGE, parser.offset) }
     }
     if (tokens > maxTokens) {
       const message = `This YAML document exceeds the limit of ${maxTokens} tokens here, so it was not read. Split it, or write it as valid JSON.`
-      return { documents: [], limitError: createError('tooLarge', message, parser.offset) }
+      return { documents: [], earlyError: createError('tooLarge', message, parser.offset) }
     }
   }
 
@@ -90,22 +94,35 @@ function compose(text: string): Composed {
   return { documents }
 }
 
+const OPEN_VALUE_MESSAGE =
+  'A bracket or quote is still open here. Close it, or indent all further lines of the value by more spaces than its key.'
+
 /**
- * Returns an error if the text has a YAML directive such as `%YAML 1.2`. kubectl splits files at `---` and does not
- * support directives.
+ * Reports whether the lexer has cut off a value in brackets or quotes. It does so at a line that is not indented more
+ * than the key. kubectl accepts such a line, but the library has no option for that.
  */
-function checkForDirective(text: string): TextDiagnostic | undefined {
-  const offset = text.search(/^%/m)
-  const message = 'kubectl does not support YAML directives (lines that start with %). Remove this line.'
-  return offset < 0 ? undefined : createError('notYaml', message, offset)
+function isOpenValue(lexeme: string): boolean {
+  const first = lexeme.charAt(0)
+  return lexeme === CST.FLOW_END || ((first === '"' || first === "'") && !lexeme.endsWith(first))
 }
 
 const NO_BREAK_SPACE_MESSAGE = 'This line has a no-break space (U+00A0). Replace all of them with ordinary spaces.'
 
-/** Returns an error for indentation that was copied from a web page. YAML would read it as part of a top-level key. */
-function checkForNoBreakSpace(text: string): TextDiagnostic | undefined {
-  const offset = text.search(/^ ?\u00a0/m)
-  return offset < 0 ? undefined : createError('notYaml', NO_BREAK_SPACE_MESSAGE, offset)
+/** Lines that the library would read otherwise than kubectl does, or than their author expects. */
+const UNSUPPORTED_LINES = [
+  // kubectl ends a line at a lone CR, but no document. The library treats it as an ordinary character.
+  [/\r[^\r\n]/, 'This line ends with a lone carriage return (CR). Save the file with LF or CRLF line endings.'],
+  [/^%/m, 'kubectl does not support YAML directives (lines that start with %). Remove this line.'],
+  // This indentation was copied from a web page. It would become part of a top-level key.
+  [/^ ?\u00a0/m, NO_BREAK_SPACE_MESSAGE],
+] as const
+
+function checkForUnsupportedLine(text: string): TextDiagnostic | undefined {
+  for (const [pattern, message] of UNSUPPORTED_LINES) {
+    const offset = text.search(pattern)
+    if (offset >= 0) return createError('notYaml', message, offset)
+  }
+  return undefined
 }
 
 function findSyntaxError(document: Document.Parsed | undefined, text: string): TextDiagnostic | undefined {
