@@ -20,8 +20,16 @@ import {
 } from '../manifests/parse-manifest.ts'
 import { createUnreadablePathError, type PathErrorHandler, readManifestsAtPath } from './read-path-arguments.ts'
 
-/** Options for loading manifests. `namespace` is the namespace in which metallb.io objects take effect. */
-type ReadPathsOptions = Readonly<{ namespace: string; stdinName?: string; otherObjects?: OtherObjects }>
+/**
+ * Options for loading manifests. `namespace` is the namespace in which metallb.io objects take effect. `onHidden`
+ * receives each hidden directory or link that is skipped.
+ */
+type ReadPathsOptions = Readonly<{
+  namespace: string
+  stdinName?: string
+  otherObjects?: OtherObjects
+  onHidden?: (path: string) => void
+}>
 
 /**
  * The kinds to load besides the kinds that MetalLB reads. `textPattern` matches the documents of these kinds, whose
@@ -56,7 +64,7 @@ export async function loadManifests(
     }
 
     const isStdin = path === '-'
-    for await (const content of readManifestsAtPath(path, onUnreadableFile)) {
+    for await (const content of readManifestsAtPath(path, onUnreadableFile, options.onHidden)) {
       contents.push(isStdin ? { ...content, file: options.stdinName ?? path } : content)
     }
   }

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Reads the files, directories and pipes named by PATH arguments. */
-import { createReadStream, existsSync, realpathSync, type Stats, statSync } from 'node:fs'
+import { createReadStream, type Dirent, existsSync, realpathSync, type Stats, statSync } from 'node:fs'
 import { dirname, join, sep } from 'node:path'
 import { OperationalError } from '../lib/errors.ts'
+import { readStreamBytes } from '../lib/read-stream.ts'
 import { comparePaths, readFileIfChanged, walkManifestFiles } from '../manifests/find-files.ts'
 import type { NamedFileContent } from '../manifests/parse-manifest.ts'
 import { describeFileError } from '../manifests/store/errors.ts'
@@ -19,13 +20,18 @@ export type PathErrorHandler = (error: OperationalError<UnreadablePathErrorKind>
 /**
  * Yields the contents of the file that a PATH argument names, or of each manifest under a directory. Throws an
  * OperationalError with code `unreadablePath` if the argument itself cannot be read, because the result would be wrong
- * without it. Unreadable files inside a directory are passed to `onError` and skipped.
+ * without it. Unreadable files inside a directory are passed to `onError` and skipped. Hidden directories and links
+ * inside it are passed to `onHidden` and skipped.
  */
-export async function* readManifestsAtPath(path: string, onError: PathErrorHandler): AsyncGenerator<NamedFileContent> {
+export async function* readManifestsAtPath(
+  path: string,
+  onError: PathErrorHandler,
+  onHidden?: (path: string) => void,
+): AsyncGenerator<NamedFileContent> {
   const isStdin = path === '-'
   const stat = isStdin ? null : statPath(path)
   if (stat?.isDirectory()) {
-    for (const file of listManifests(path, onError)) {
+    for (const file of listManifests(path, onError, onHidden)) {
       const bytes = readFileBytes(file)
       if (bytes instanceof OperationalError) onError(bytes)
       else yield { file, bytes }
@@ -68,18 +74,26 @@ function statPath(path: string): Stats {
 }
 
 /**
- * Like kubectl, the CLI reads hidden files. It skips only the internals of Git, of a controller with `--manifests`, and
- * of a mounted ConfigMap, whose `..data` holds each file a second time.
+ * Matches the hidden directories that nobody expects to be read: those of Git and its hosts, of a controller with
+ * `--manifests`, and of a mounted ConfigMap, whose `..data` holds each file a second time.
  */
-const INTERNAL_NAME_PATTERN = /^\.(?:git$|status$|\.)/
+const INTERNAL_NAME_PATTERN = /^\.(?:git(?:hub|lab)?$|status$|\.)/
 
-function listManifests(dir: string, onError: PathErrorHandler): readonly string[] {
+/**
+ * Like kubectl, this lists hidden files. It skips hidden directories and links, because tools keep copies and examples
+ * there, as in `.terraform` and `.venv`.
+ */
+function listManifests(dir: string, onError: PathErrorHandler, onHidden?: (path: string) => void): readonly string[] {
   const fail = (path: string, thrown: unknown): void =>
     onError(createUnreadablePathError(path, describeFileError(thrown), thrown))
+  const skip = (entry: Dirent): boolean => {
+    const isSkipped = entry.name.startsWith('.') && !entry.isFile()
+    if (isSkipped && !INTERNAL_NAME_PATTERN.test(entry.name)) onHidden?.(join(entry.parentPath, entry.name))
+    return isSkipped
+  }
+
   try {
-    return [...walkManifestFiles(dir, { skip: (name) => INTERNAL_NAME_PATTERN.test(name), fail })].toSorted(
-      comparePaths,
-    )
+    return [...walkManifestFiles(dir, { skip, fail })].toSorted(comparePaths)
   } catch (thrown) {
     throw createUnreadablePathError(dir, describeFileError(thrown), thrown)
   }
@@ -94,27 +108,15 @@ function readFileBytes(path: string): Uint8Array | OperationalError<UnreadablePa
 }
 
 async function readStream(path: string, stream: AsyncIterable<unknown>): Promise<Uint8Array> {
-  const chunks: Uint8Array[] = []
-  let length = 0
-
-  try {
-    for await (const chunk of stream) {
-      const bytes = chunk instanceof Uint8Array ? chunk : Buffer.from(String(chunk))
-      chunks.push(bytes)
-      length += bytes.length
-      if (length > MAX_MANIFEST_BYTES) break
-    }
-  } catch (thrown) {
+  const bytes = await readStreamBytes(stream, MAX_MANIFEST_BYTES).catch((thrown: unknown) => {
     throw createUnreadablePathError(path, describeFileError(thrown), thrown)
-  }
+  })
+  if (bytes) return bytes
 
-  if (length > MAX_MANIFEST_BYTES) {
-    throw createUnreadablePathError(
-      path,
-      `input exceeds the limit of ${MAX_MANIFEST_BYTES} bytes. Split it into smaller files.`,
-    )
-  }
-  return Buffer.concat(chunks)
+  throw createUnreadablePathError(
+    path,
+    `input exceeds the limit of ${MAX_MANIFEST_BYTES} bytes. Split it into smaller files.`,
+  )
 }
 
 /**

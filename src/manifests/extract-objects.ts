@@ -9,7 +9,7 @@ import { buildObjectKey, getUnvalidatedRef, type KubeObject, toObjectRef } from 
 import { isRecord, type UnstructuredObject } from '../lib/unstructured.ts'
 import { quoteForMessage } from './decode-text.ts'
 import { type EmbeddedAnnotations, findEmbeddedAnnotations } from './embedded-annotations.ts'
-import { findIntendedType, isMetallbIoGroup } from './kinds.ts'
+import { findIntendedType, isClusterScoped, isMetallbIoGroup } from './kinds.ts'
 import { OBJECT_META_SCHEMA } from './object-meta-schema.ts'
 import { type FieldPath, pruneAndDefault, type StructuralSchema, type UnknownField } from './prune-and-default.ts'
 import { toUnknownFieldProblems } from './schema-problems.ts'
@@ -17,6 +17,7 @@ import { type ParseObjectResult, parseKubeObject } from './type-meta.ts'
 import {
   checkForPlaceholders,
   isMetallbRelated,
+  mayDefineNodeOrNamespace,
   NON_KUBERNETES_DOCUMENTS_LABEL,
 } from './unrelated-and-template-documents.ts'
 import { validateAgainstCrdSchema } from './validate-against-crd.ts'
@@ -95,7 +96,7 @@ function extractItem(
   // An unrelated document that is not a Kubernetes object, such as Helm values, may still ask for a LoadBalancer
   // Service. Only the location of that request is kept. The annotations are left out, because a problem with an
   // annotation can only be reported on a Kubernetes object.
-  const isUnrelatedYaml = !parsed.ok && !isOurs && !matchesObjectText(item, relevantTextPattern)
+  const isUnrelatedYaml = !parsed.ok && !isOurs && !resemblesRelevantObject(item, relevantTextPattern)
   if (isUnrelatedYaml) {
     return {
       foreign: NON_KUBERNETES_DOCUMENTS_LABEL,
@@ -111,10 +112,10 @@ function extractItem(
   const { problems, ...checked } = validateAgainstCrdSchema(parsed.object, ref, { dropStatus: true })
   const usable = checked.ok ? { object: checked.object } : { object: null, rest: checked.rest }
   const extracted = { key: buildObjectKey(ref.kind, ref.namespace, ref.name), ref, ...usable }
-  return { extracted, problems: [...problems, ...checkUnknownServiceFields(item, ref)] }
+  return { extracted, problems: [...problems, ...checkUnknownCoreFields(item, ref)] }
 }
 
-/** Reports a LoadBalancer Service, a MetalLB object or a List of them that a typo would make pass as unrelated. */
+/** Reports a LoadBalancer Service, a Namespace, a MetalLB object or a List that a typo would make pass as unrelated. */
 function checkForMistypedObject(item: unknown): Problem | undefined {
   if (!isRecord(item)) return undefined
   const { apiVersion, kind, items } = item
@@ -134,13 +135,15 @@ function asksForLoadBalancer({ spec }: UnstructuredObject): boolean {
 }
 
 /**
- * Reports whether an item looks like a Kubernetes object and its JSON matches the pattern. The item must have
- * `metadata` or `spec`, because Helm values and Kustomizations may mention the same words.
+ * Reports whether an item looks like a Node, a Namespace, or an object whose JSON matches the pattern. The item must
+ * have `metadata` or `spec`, because Helm values and Kustomizations may mention the same words.
  */
-function matchesObjectText(item: unknown, pattern: RegExp | undefined): boolean {
-  if (!pattern || !isRecord(item)) return false
-  const looksLikeObject = 'kind' in item && ('metadata' in item || 'spec' in item)
-  return looksLikeObject && pattern.test(JSON.stringify(item))
+function resemblesRelevantObject(item: unknown, pattern: RegExp | undefined): boolean {
+  const looksLikeObject = isRecord(item) && 'kind' in item && ('metadata' in item || 'spec' in item)
+  if (!looksLikeObject) return false
+
+  const text = JSON.stringify(item)
+  return mayDefineNodeOrNamespace(text) || Boolean(pattern?.test(text))
 }
 
 function createUnrenderedProblem(item: unknown, parsed: ParseObjectResult, message: string): Problem {
@@ -200,12 +203,14 @@ const NESTED_LIST_RESULT: ExtractionResult = {
   problems: [{ ...createProblemWithoutObject('error', 'notAnObject', NESTED_LIST_MESSAGE), field: 'kind' }],
 }
 
-/** Reports unknown fields of a LoadBalancer Service, such as `annotations` outside of metadata. */
-function checkUnknownServiceFields(item: unknown, ref: ObjectRef): readonly Problem[] {
-  if (!isRecord(item) || ref.kind !== 'Service' || !asksForLoadBalancer(item)) return []
+/** Reports unknown fields of a LoadBalancer Service, a Node or a Namespace, such as `labels` outside of metadata. */
+function checkUnknownCoreFields(item: unknown, ref: ObjectRef): readonly Problem[] {
+  const isLoadBalancer = ref.kind === 'Service' && isRecord(item) && asksForLoadBalancer(item)
+  if (!isLoadBalancer && !isClusterScoped('v1', ref.kind)) return []
 
   const unknown: UnknownField[] = []
-  pruneAndDefault(item, SERVICE_SCHEMA, { path: [], onUnknown: (field) => unknown.push(field) })
+  const schema = isLoadBalancer ? SERVICE_SCHEMA : METADATA_ONLY_SCHEMA
+  pruneAndDefault(item, schema, { path: [], onUnknown: (field) => unknown.push(field) })
   return toUnknownFieldProblems(unknown, ref, () => undefined)
 }
 
@@ -215,6 +220,7 @@ function buildObjectSchema(names: string, checked: StructuralSchema['properties'
   return { type: 'object', properties: { ...Object.fromEntries(fields), ...checked } }
 }
 
+const METADATA_ONLY_SCHEMA = buildObjectSchema('apiVersion kind spec status', { metadata: OBJECT_META_SCHEMA })
 const SERVICE_PORT_SCHEMA = buildObjectSchema('appProtocol name nodePort port protocol targetPort')
 const SERVICE_SCHEMA = buildObjectSchema('apiVersion kind status', {
   metadata: OBJECT_META_SCHEMA,

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Finds and reads the manifest files in a directory tree, for the daemons and the CLI. */
-import { readdirSync, readFileSync, statSync } from 'node:fs'
+import { type Dirent, readdirSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { getErrorCode } from '../lib/errors.ts'
 import type { ManifestProblemCode } from './problem-codes.ts'
@@ -50,7 +50,7 @@ export function readFileIfChanged(path: string, knownId?: string, maxBytes = MAX
  * directory is listed, and `fail` for each path within it that cannot be read.
  */
 type WalkCallbacks = Readonly<{
-  skip(name: string): boolean
+  skip(entry: Dirent): boolean
   enter?(dir: string): void
   fail(path: string, thrown: unknown): void
 }>
@@ -75,7 +75,7 @@ export function* walkManifestFiles(
 
   visitor.enter?.(dir)
   for (const entry of readdirSync(dir, { withFileTypes: true })) {
-    if (visitor.skip(entry.name)) continue
+    if (visitor.skip(entry)) continue
     const path = join(dir, entry.name)
 
     try {

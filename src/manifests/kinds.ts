@@ -42,6 +42,9 @@ export function findIntendedType(apiVersion: string, kind: string, isLoadBalance
   const isService = apiVersion === 'v1' && kind === 'Service'
   if (isBuiltIn && isLoadBalancer && !isService) return 'apiVersion v1 and kind Service'
 
+  const isMistypedNamespace = !isClusterScoped(apiVersion, kind) && findClosestMatch(kind, ['Namespace'])
+  if (isBuiltIn && isMistypedNamespace) return 'apiVersion v1 and kind Namespace'
+
   const group = Object.keys(CRD_SCHEMAS).find((name) => Object.hasOwn(CRD_SCHEMAS[name] ?? {}, kind))
   if (!group || isMetallbCrdGroup(apiVersion)) return undefined
   return isBuiltIn || findClosestMatch(getApiGroup(apiVersion), [group]) ? `the API group ${group}` : undefined

@@ -97,7 +97,7 @@ const CASES: readonly Readonly<{ name: string; files: Files; expected: readonly 
       'p.yaml': LAN,
     },
     expected: ['a.yaml:2 warning notYaml', 'b.yaml:1 warning notAnObject', 'c.json:1 warning invalidMetadata'],
-    skippedCount: 3,
+    skippedCount: 0,
   },
   {
     name: 'check skips the template of a Namespace without a warning',

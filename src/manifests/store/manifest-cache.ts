@@ -3,6 +3,7 @@
  * Cache of the manifests in a directory. Only changed files are reloaded, and a file that becomes unreadable keeps its
  * last known good objects.
  */
+import type { Dirent } from 'node:fs'
 import { sep } from 'node:path'
 import { getErrorCode, OperationalError } from '../../lib/errors.ts'
 import { comparePaths, type FileReadResult, readFileIfChanged, walkManifestFiles } from '../find-files.ts'
@@ -21,7 +22,7 @@ type CachedFile = Readonly<{ id: string; file: ManifestFile }>
 type ManifestCacheOptions = Readonly<{ root: string; namespace: string; watcher: DirectoryWatcher }>
 
 /** Editors and atomic writes use hidden names for their copies, which a daemon must not act on. */
-const isHidden = (name: string): boolean => name.startsWith('.')
+const isHidden = ({ name }: Dirent): boolean => name.startsWith('.')
 
 /** Caches the parsed manifest files of a directory and reloads those that change. */
 export class ManifestCache {

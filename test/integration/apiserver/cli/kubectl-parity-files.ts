@@ -188,6 +188,7 @@ const UNKNOWN_KINDS = {
   'kind: list': buildListYaml([POOL]).replace('List', 'list'),
   'kind: service': SERVICE.replace('Service', 'service'),
   'kind: namespace': NAMESPACE.replace('Namespace', 'namespace'),
+  'kind: Namepsace': NAMESPACE.replace('Namespace', 'Namepsace'),
   'apiVersion: V1': SERVICE.replace('v1', 'V1'),
   'apiVersion: core/v1': SERVICE.replace('v1', 'core/v1'),
 }
