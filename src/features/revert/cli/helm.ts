@@ -3,11 +3,12 @@
 
 import { type ExecFileException, execFile } from 'node:child_process'
 import * as v from 'valibot'
-import { parseAllDocuments } from 'yaml'
 import type { ConnectionOptions } from '../../../cli/cluster/cluster.ts'
 import { createUsageError } from '../../../cli/exit-codes-and-output.ts'
 import { getErrorCode, OperationalError } from '../../../lib/errors.ts'
+import { runToCompletion } from '../../../lib/steps.ts'
 import { getNestedField, tryParseJson } from '../../../lib/unstructured.ts'
+import { parseDocument, splitDocuments } from '../../../manifests/parse-documents.ts'
 import { quoteUserString } from '../../../model/message-format.ts'
 import { WorkloadFields } from '../../../model/object-schemas.ts'
 import { lenientObject, RawText } from '../../../model/schema.ts'
@@ -104,8 +105,8 @@ const HelmOutput = lenientObject({ applyMethod: RawText, status: RawText, manife
 
 /** Returns the first DaemonSet of a YAML stream that has a container of this name. */
 function findDaemonSet(text: string, container: string): unknown {
-  const objects = parseAllDocuments(text).map((document): unknown =>
-    document.errors.length > 0 ? null : document.toJS(),
+  const objects = splitDocuments(text).map(
+    ({ start, end }) => runToCompletion(parseDocument(text.slice(start, end))).value,
   )
   return objects.find((item) => v.parse(WorkloadFields, item).kind === 'DaemonSet' && findContainer(item, container))
 }
