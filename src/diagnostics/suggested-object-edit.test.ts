@@ -7,5 +7,5 @@ test('formatKubectlCommand quotes a name or a namespace that YAML would not read
   const metadata = { name: '100', namespace: 'no', labels: {}, annotations: {} }
   const object = { apiVersion: 'metallb.io/v1beta1', kind: 'L2Advertisement', metadata, spec: {} }
 
-  assert.match(formatKubectlCommand({ object, isNew: true }), /^metadata: \{name: "100", namespace: "no"\}$/m)
+  assert.match(formatKubectlCommand({ object, isNew: true }), /^metadata: \{"name":"100","namespace":"no"\}$/m)
 })

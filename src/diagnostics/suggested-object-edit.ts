@@ -76,17 +76,12 @@ export function quoteShellArgument(word: string): string {
   return /^[\w./:,=@-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`
 }
 
-/** Quotes the name of an object if YAML could read it as a number, a boolean or null. */
-function quoteName(name: string): string {
-  return /^(?:\d.*|y|n|yes|no|on|off|true|false|null)$/.test(name) ? `"${name}"` : name
-}
-
-/** Formats a Kubernetes object as YAML. Strings in the spec are quoted so that they are not parsed as another type. */
+/** Formats a Kubernetes object as YAML. Its values are JSON, so that no string is parsed as another type. */
 function formatManifest({ apiVersion, kind, metadata: { name, namespace }, spec }: KubeObject): string {
   const lines = [
     `apiVersion: ${apiVersion}`,
     `kind: ${kind}`,
-    `metadata: {name: ${quoteName(name)}, namespace: ${quoteName(namespace)}}`,
+    `metadata: ${JSON.stringify({ name, namespace })}`,
     `spec: ${JSON.stringify(spec)}`,
   ]
   return `${lines.join('\n')}\n`

@@ -52,13 +52,13 @@ const CASES: Readonly<{
       `kubectl apply -f - <<'END'
 apiVersion: metallb.io/v1beta1
 kind: IPAddressPool
-metadata: {name: first, namespace: metallb-system}
+metadata: {"name":"first","namespace":"metallb-system"}
 spec: {"addresses":["192.168.1.240-192.168.1.250"]}
 END`,
       `kubectl apply -f - <<'END'
 apiVersion: metallb.io/v1beta1
 kind: L2Advertisement
-metadata: {name: first, namespace: metallb-system}
+metadata: {"name":"first","namespace":"metallb-system"}
 spec: {"ipAddressPools":["first"]}
 END`,
     ],
@@ -146,7 +146,7 @@ END`,
       `kubectl apply -f - <<'END'
 apiVersion: metallb.io/v1beta1
 kind: L2Advertisement
-metadata: {name: lan, namespace: metallb-system}
+metadata: {"name":"lan","namespace":"metallb-system"}
 spec: {"ipAddressPools":["lan"]}
 END`,
     ],
@@ -164,7 +164,7 @@ END`,
       `kubectl apply -f - <<'END'
 apiVersion: metallb.io/v1beta1
 kind: L2Advertisement
-metadata: {name: lan-2, namespace: metallb-system}
+metadata: {"name":"lan-2","namespace":"metallb-system"}
 spec: {"ipAddressPools":["lan"]}
 END`,
     ],
@@ -176,7 +176,7 @@ END`,
       `kubectl apply -f - <<'END'
 apiVersion: metallb.io/v1beta1
 kind: BGPAdvertisement
-metadata: {name: lan, namespace: metallb-system}
+metadata: {"name":"lan","namespace":"metallb-system"}
 spec: {"ipAddressPools":["lan"]}
 END`,
     ],
@@ -235,7 +235,7 @@ END`,
       `kubectl apply -f - <<'END'
 apiVersion: metallb.io/v1beta1
 kind: L2Advertisement
-metadata: {name: lan, namespace: metallb-system}
+metadata: {"name":"lan","namespace":"metallb-system"}
 spec: {"ipAddressPools":["lan"],"interfaces":["eth1"]}
 END`,
     ],
