@@ -2,26 +2,21 @@
 /** Loads the kubeconfig of a daemon, which may contain only static credentials. */
 
 import { existsSync } from 'node:fs'
-import { delimiter, dirname, resolve } from 'node:path'
+import { delimiter, dirname } from 'node:path'
 import {
   createKubeConfigError,
   type DataOrFile,
   type KubeConfig,
   parseServerUrl,
   readRequiredFile,
+  resolveKubeconfigPaths,
+  toDataOrFile,
 } from '../kube/config.ts'
 import { getErrorMessage } from '../lib/errors.ts'
 import { isRecord, tryParseJson, type UnstructuredObject } from '../lib/unstructured.ts'
 
 /** Maximum size of a kubeconfig file. */
 const MAX_FILE_BYTES = 2 ** 20
-/** Fields that hold a file path, which is relative to the directory of the kubeconfig. */
-const PATH_FIELDS: ReadonlySet<string> = new Set([
-  'certificate-authority',
-  'client-certificate',
-  'client-key',
-  'tokenFile',
-])
 /** User fields that configure a credential plugin. */
 const CREDENTIAL_PLUGIN_FIELDS = ['exec', 'auth-provider']
 /** Unsupported user fields that must be rejected rather than silently ignored, each with a description. */
@@ -156,7 +151,7 @@ class KubeconfigResolver {
 
       const named: unknown = entries.find((entry: unknown) => isRecord(entry) && entry['name'] === name)
       const fields: unknown = isRecord(named) ? named[fieldsKey] : undefined
-      if (isRecord(fields)) return resolvePaths(fields, directory)
+      if (isRecord(fields)) return resolveKubeconfigPaths(fields, directory)
     }
 
     throw this.createError(
@@ -173,16 +168,15 @@ class KubeconfigResolver {
 
   /** Returns the base64-decoded `<key>-data` field if it is set, and otherwise the file that `key` refers to. */
   getDataOrFile(fields: UnstructuredObject, key: string): DataOrFile | null {
-    const data = this.getString(fields, `${key}-data`, 'its entry')
-    if (data !== '') return { text: Buffer.from(data, 'base64').toString() }
-    return toFileSource(this.getString(fields, key, 'its entry'))
+    return toDataOrFile(this.getString(fields, `${key}-data`, 'its entry'), this.getString(fields, key, 'its entry'))
   }
 
   getToken(user: UnstructuredObject): DataOrFile | null {
     // As in kubectl, tokenFile takes precedence over token.
-    const file = toFileSource(this.getString(user, 'tokenFile', 'the user'))
+    const file = this.getString(user, 'tokenFile', 'the user')
     const text = this.getString(user, 'token', 'the user')
-    return file ?? (text === '' ? null : { text })
+    if (file) return { file }
+    return text ? { text } : null
   }
 
   getCertificate(user: UnstructuredObject, name: string): KubeConfig['certificate'] {
@@ -212,16 +206,4 @@ class KubeconfigResolver {
       throw this.createError('its cluster has a proxy-url, which is not supported')
     }
   }
-}
-
-function resolvePaths(fields: UnstructuredObject, directory: string): UnstructuredObject {
-  const entries = Object.entries(fields).map(([key, value]) => {
-    const isPath = PATH_FIELDS.has(key) && typeof value === 'string' && value !== ''
-    return [key, isPath ? resolve(directory, value) : value]
-  })
-  return Object.fromEntries(entries)
-}
-
-function toFileSource(path: string): DataOrFile | null {
-  return path === '' ? null : { file: path }
 }

@@ -3,9 +3,12 @@
  * Client configuration: the API server's address and the credentials, from the in-cluster environment or a kubeconfig
  * (see daemon/kubeconfig.ts).
  */
+
 import { readFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { join, resolve } from 'node:path'
 import { getErrorCode, getErrorMessage, OperationalError } from '../lib/errors.ts'
+import type { UnstructuredObject } from '../lib/unstructured.ts'
+import { formatHostPort } from '../net/ip.ts'
 
 /**
  * Error codes of loading the client configuration. `noCluster` means that the process is not in a Pod and no kubeconfig
@@ -32,7 +35,10 @@ export type KubeConfig = Readonly<{
   namespace: string
 }>
 
-const SERVICE_ACCOUNT_DIR = '/var/run/secrets/kubernetes.io/serviceaccount'
+/** The directory in which a Pod finds the token, CA and namespace of its service account. */
+export const SERVICE_ACCOUNT_DIR = '/var/run/secrets/kubernetes.io/serviceaccount'
+/** The fields of a kubeconfig that hold a file path. */
+const PATH_FIELDS = new Set(['certificate-authority', 'client-certificate', 'client-key', 'tokenFile'])
 
 /**
  * Loads the client configuration from the Pod's service account and environment. Tests override `root` and `env`.
@@ -57,9 +63,8 @@ export function loadInClusterConfig({ root = '/', env = process.env }: InCluster
     )
   }
 
-  const urlHost = host.includes(':') ? `[${host}]` : host
   return {
-    server: parseServerUrl(`https://${urlHost}:${port}`, 'KUBERNETES_SERVICE_HOST and _PORT'),
+    server: parseServerUrl(`https://${formatHostPort(host, port)}`, 'KUBERNETES_SERVICE_HOST and _PORT'),
     ca: { file: resolvePath('ca.crt') },
     insecure: false,
     serverName: null,
@@ -71,11 +76,27 @@ export function loadInClusterConfig({ root = '/', env = process.env }: InCluster
 
 type InClusterOptions = Readonly<{ root?: string; env?: Readonly<Record<string, string | undefined>> }>
 
+/** Returns the fields of a kubeconfig's cluster or user, with their paths resolved against the file's directory. */
+export function resolveKubeconfigPaths(fields: UnstructuredObject, directory: string): UnstructuredObject {
+  const entries = Object.entries(fields).map(([key, value]) => {
+    const isPath = PATH_FIELDS.has(key) && typeof value === 'string' && value !== ''
+    return [key, isPath ? resolve(directory, value) : value]
+  })
+  return Object.fromEntries(entries)
+}
+
+/** Returns the source that a pair of fields such as `client-key-data` and `client-key` names, or null if both are ''. */
+export function toDataOrFile(base64: string, file: string): DataOrFile | null {
+  if (base64) return { text: Buffer.from(base64, 'base64').toString() }
+  return file ? { file } : null
+}
+
 /**
- * Returns the inline text or the current content of the file. Throws OperationalError if the file is unreadable or
- * empty; `what` describes the expected content in the message.
+ * Returns the inline text or the current content of the file, or '' without a source. Throws OperationalError if the
+ * file is unreadable or empty; `what` describes the expected content in the message.
  */
-export function readDataOrFile(source: DataOrFile, what: string): string {
+export function readDataOrFile(source: DataOrFile | null, what: string): string {
+  if (!source) return ''
   return 'text' in source ? source.text : readRequiredFile(source.file, what).toString()
 }
 

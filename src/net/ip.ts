@@ -161,3 +161,8 @@ export function compareIp(a: Ip, b: Ip): number {
   if (a.bits === b.bits) return 0
   return a.bits < b.bits ? -1 : 1
 }
+
+/** Joins a host and a port as in a URL, with brackets around an IPv6 address (RFC 3986 §3.2.2). */
+export function formatHostPort(host: string, port: number | string): string {
+  return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`
+}

@@ -388,7 +388,7 @@ const ERRORS: readonly Readonly<{ name: string; setup: Setup; request?: KubeRequ
   {
     name: 'a missing client certificate',
     setup: { user: { 'client-certificate': 'missing.crt' } },
-    expected: /^cannot use context "x": .*missing\.crt/,
+    expected: /^cannot read .*missing\.crt: it does not exist; expected the kubeconfig's client certificate$/,
   },
   {
     name: 'an expired OIDC token',

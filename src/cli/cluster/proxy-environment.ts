@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Selects the proxy for an API server from HTTPS_PROXY, HTTP_PROXY and NO_PROXY, as kubectl does. */
-import { BlockList, isIP } from 'node:net'
+import { isSameIp, parseIp } from '../../net/ip.ts'
+import { isIpInCidrPrefix, parseCidr } from '../../net/prefix.ts'
+import { getAddress } from './proxy-tunnel.ts'
 
 const NEVER_PROXIED = ['localhost', '127.0.0.0/8', '::1/128']
 
@@ -17,22 +19,19 @@ export function findProxyUrl(server: URL, env: NodeJS.ProcessEnv): string | unde
 /** Evaluates one entry of NO_PROXY: `*`, a CIDR, or an IP address or domain with an optional port. */
 function isExcluded(server: URL, entry: string): boolean {
   if (entry === '*') return true
-  // A URL has brackets around an IPv6 address.
-  const host = server.hostname.replace(/^\[(.*)\]$/, '$1')
 
-  const [, network = '', prefixBits] = /^(.*)\/(\d+)$/.exec(entry) ?? []
-  const isCidr = prefixBits !== undefined
-  if (isCidr) return isInNetwork(host, network, Number(prefixBits))
+  const { host, port: serverPort } = getAddress(server)
+  const hostIp = parseIp(host)
+  const cidr = parseCidr(entry)
+  if (cidr) return hostIp !== undefined && isIpInCidrPrefix(cidr, hostIp)
 
   const { name, port } = splitHostPort(entry)
-  const serverPort = server.port || (server.protocol === 'https:' ? '443' : '80')
   if (name === '') return false
-  if (port && port !== serverPort) return false
+  if (port && Number(port) !== serverPort) return false
 
-  // An address is compared as a network of one host, because an IPv6 address has several spellings.
-  const ipVersion = isIP(name)
-  const isAddress = ipVersion !== 0
-  if (isAddress) return isInNetwork(host, name, getAddressBits(ipVersion))
+  // Addresses are not compared as text, because an IPv6 address has several spellings.
+  const ip = parseIp(name)
+  if (ip) return hostIp !== undefined && isSameIp(ip, hostIp)
 
   // `.example.com` and `*.example.com` match only subdomains, while `example.com` also matches itself.
   const domain = name.replace(/^\*\./, '.')
@@ -43,18 +42,4 @@ function isExcluded(server: URL, entry: string): boolean {
 function splitHostPort(entry: string): Readonly<{ name: string; port: string | undefined }> {
   const match = /^\[(.*)\](?::(\d+))?$/.exec(entry) ?? /^([^:]*):(\d+)$/.exec(entry)
   return { name: match?.[1] ?? entry, port: match?.[2] }
-}
-
-function getAddressBits(ipVersion: number): number {
-  return ipVersion === 4 ? 32 : 128
-}
-
-function isInNetwork(host: string, network: string, prefixBits: number): boolean {
-  const version = isIP(network)
-  if (version === 0 || version !== isIP(host) || prefixBits > getAddressBits(version)) return false
-
-  const family = version === 4 ? 'ipv4' : 'ipv6'
-  const list = new BlockList()
-  list.addSubnet(network, prefixBits, family)
-  return list.check(host, family)
 }

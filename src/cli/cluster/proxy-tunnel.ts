@@ -70,6 +70,7 @@ async function requestTunnel(socket: Socket, proxy: URL, server: URL): Promise<v
   if (statusCode !== 200) throw new Error(`${statusCode} ${statusMessage}`)
 }
 
-function getAddress(url: URL): Readonly<{ host: string; port: number }> {
+/** Returns the host of a URL, without the brackets of an IPv6 address, and its port or that of its scheme. */
+export function getAddress(url: URL): Readonly<{ host: string; port: number }> {
   return { host: urlToHttpOptions(url).hostname ?? '', port: Number(url.port || DEFAULT_PORTS[url.protocol]) }
 }

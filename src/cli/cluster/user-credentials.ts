@@ -3,11 +3,12 @@
 import { existsSync, readFileSync } from 'node:fs'
 import type { OutgoingHttpHeaders } from 'node:http'
 import * as v from 'valibot'
+import { readDataOrFile, toDataOrFile } from '../../kube/config.ts'
 import { getNestedField, tryParseJson } from '../../lib/unstructured.ts'
 import { Strings } from '../../model/schema.ts'
 import type { ConnectionOptions } from './cluster.ts'
 import { createExecCredentialSource } from './exec-credential.ts'
-import { type ResolvedContext, readDataOrFile, UserFields } from './kubeconfig.ts'
+import { type ResolvedContext, UserFields } from './kubeconfig.ts'
 
 type User = v.InferOutput<typeof UserFields>
 
@@ -20,12 +21,14 @@ type UserCredentials = Readonly<{ authorization: string; cert: string; key: stri
  */
 export function createUserCredentialSource(context: ResolvedContext): () => Promise<UserCredentials> {
   const user = v.parse(UserFields, context.user)
+  const certSource = toDataOrFile(user['client-certificate-data'], user['client-certificate'])
+  const keySource = toDataOrFile(user['client-key-data'], user['client-key'])
   const getExecCredential = createExecCredentialSource(context)
 
   return async () => {
     const authorization = readAuthorization(user)
-    const cert = readDataOrFile(user['client-certificate-data'], user['client-certificate'])
-    const key = readDataOrFile(user['client-key-data'], user['client-key'])
+    const cert = readDataOrFile(certSource, "the kubeconfig's client certificate")
+    const key = readDataOrFile(keySource, "the kubeconfig's client key")
     if (authorization || cert || !user.exec.command) return { authorization, cert, key }
 
     const credential = await getExecCredential()

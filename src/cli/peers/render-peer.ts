@@ -3,6 +3,7 @@
 
 import { sanitizeForTerminal, type TableRow } from '../../lib/text-table.ts'
 import { formatApproximateAge } from '../../lib/time-format.ts'
+import { formatHostPort } from '../../net/ip.ts'
 import {
   type BfdFields,
   type PeerEntry,
@@ -101,7 +102,7 @@ function formatEndpoint(socket: Socket): string {
   if (!socket?.address) return ''
 
   const { address, port } = socket
-  return address.includes(':') ? `[${address}]:${port}` : `${address}:${port}`
+  return formatHostPort(address, port)
 }
 
 function formatAttempts({ attempts, flaps }: PeerEntry): string {

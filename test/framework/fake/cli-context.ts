@@ -126,7 +126,7 @@ export class FakeCommandContext implements CommandContext {
     if (cluster) return cluster
 
     const message = `the kubeconfig has no context ${JSON.stringify(contextName)}`
-    throw new OperationalError({ code: 'badKubeconfig' }, message)
+    throw new OperationalError({ code: 'badKubeConfig' }, message)
   }
 
   readonly connect = async (contextName = this.cluster.contextName): Promise<Cluster> =>

@@ -3,7 +3,7 @@
 
 import { getErrorCode, OperationalError } from '../../../lib/errors.ts'
 import { tryParseJson } from '../../../lib/unstructured.ts'
-import { formatIp, type Ip } from '../../../net/ip.ts'
+import { formatHostPort, formatIp, type Ip } from '../../../net/ip.ts'
 import { fetchText } from '../../../server/http-client.ts'
 import { CONTROL_PLANE_STATUS_PATH, parseControlPlaneStatus } from '../status.ts'
 import type { ControlPlaneObservation } from '../summary.ts'
@@ -22,7 +22,7 @@ export async function fetchControlPlaneStatus(
   { host, port, node }: ControlPlaneStatusTarget,
   timeoutMs = TIMEOUT_MS,
 ): Promise<ControlPlaneObservation> {
-  const endpoint = host.family === 'ipv6' ? `[${formatIp(host)}]:${port}` : `${formatIp(host)}:${port}`
+  const endpoint = formatHostPort(formatIp(host), port)
   const fail = (error: string) => ({ endpoint, node: node ?? null, error })
 
   try {
