@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { Socket } from 'node:net'
 import { type TestContext, test } from 'node:test'
 import { OperationalError } from './errors.ts'
-import { FairScheduler } from './fair-scheduler.ts'
+import { FairScheduler, scheduleSteps } from './fair-scheduler.ts'
 
 class FakeClientSocket extends Socket {
   constructor(address: string) {
@@ -80,4 +80,30 @@ test("FairScheduler propagates a task's error and runs the next task", async () 
   const next = scheduler.forConnection(new FakeClientSocket('10.0.0.1'))(() => 'done')
   await assert.rejects(failing, /on purpose/)
   assert.equal(await next, 'done')
+})
+
+test("scheduleSteps lets other sources run between slices, and finishes a source's oldest request first", async (t) => {
+  let nowMs = 0
+  t.mock.method(performance, 'now', () => nowMs)
+  const scheduler = new FairScheduler()
+  const seen: string[] = []
+  function* takeSlices(name: string, count: number) {
+    for (let slice = 0; slice < count; slice++) {
+      seen.push(name)
+      nowMs += 100
+      yield
+    }
+    return name
+  }
+  const submit = (name: string, address: string, count: number) =>
+    scheduleSteps(scheduler.forConnection(new FakeClientSocket(address)), takeSlices(name, count))
+
+  const results = await Promise.all([
+    submit('a1', '10.0.0.1', 3),
+    submit('a2', '10.0.0.1', 2),
+    submit('b', '10.0.0.2', 1),
+  ])
+
+  assert.deepEqual(results, ['a1', 'a2', 'b'])
+  assert.deepEqual(seen, ['a1', 'b', 'a1', 'a1', 'a2', 'a2'])
 })

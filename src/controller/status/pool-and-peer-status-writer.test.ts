@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { setImmediate as nextIteration } from 'node:timers/promises'
 import { buildPoolObject, NAMESPACE } from '../../../test/framework/builders/model/kube-objects.ts'
 import { MemoryApiServer } from '../../../test/framework/fake/memory-api-server.ts'
 import { waitTimerTicks } from '../../../test/framework/fake/timer-ticks.ts'
@@ -71,5 +73,42 @@ for (const end of ['drop', 'close'] as const) {
     status.trigger()
     await flush()
     assert.deepEqual([api.statusWrites, statuses.get('IPAddressPool', 'a')], [[], undefined])
+  })
+}
+
+for (const { end, writesAll } of [
+  { end: 'nothing', writesAll: true },
+  { end: 'close', writesAll: true },
+  { end: 'drop', writesAll: false },
+] as const) {
+  test(`PoolAndPeerStatusWriter yields among many pools, and writes ${writesAll ? 'the rest' : 'no more'} after ${end}`, async (t) => {
+    let nowMs = 0
+    t.mock.method(performance, 'now', () => nowMs)
+    const names = Array.from({ length: 200 }, (_, index) => `pool-${index}`)
+    function* listDesired() {
+      for (const name of names) {
+        nowMs++
+        yield buildPoolStatus({ ...A, name })
+      }
+    }
+
+    const statuses = new ConfigObjectStatusCache(NAMESPACE)
+    const writer = new StatusWriteQueue(
+      new MemoryApiServer({ versioned: true }).createClient(),
+      createLog('none'),
+      clock,
+    )
+    t.mock.method(writer, 'enqueueStatus', () => {})
+    const status = new PoolAndPeerStatusWriter({ listDesired, statuses, writer, clock, namespace: NAMESPACE })
+    const countWritten = () => names.filter((name) => statuses.get('IPAddressPool', name)).length
+
+    status.trigger()
+    while (countWritten() === 0) await nextIteration()
+    const countAtPause = countWritten()
+    if (end !== 'nothing') status[end]()
+    for (let iteration = 0; iteration < 10; iteration++) await nextIteration()
+
+    assert.ok(countAtPause < names.length)
+    assert.equal(countWritten(), writesAll ? names.length : countAtPause)
   })
 }

@@ -35,8 +35,14 @@ export type ChangeCosts = Readonly<{
   webhook: number
 }>
 
-/** The longest time without yielding against that of a whole reload, and the peak of anonymous memory in MiB. */
-export type ReloadProfile = Readonly<{ pause: TimeComparison; memoryMib: number }>
+/** How long a daemon runs without yielding while it handles a change, and the peak of its anonymous memory in MiB. */
+export type ChangeProfile = Readonly<{
+  /** The longest time without yielding, against that of the whole change. */
+  pause: TimeComparison
+  /** The longest time without yielding, less garbage collection. */
+  ownPauseMs: number
+  memoryMib: number
+}>
 
 type Daemons = ByDaemon<MetallbProcess>
 
@@ -49,7 +55,7 @@ const WRITE_DELAY_MS = 1100
 /** A change is measured in several batches, because background work can cost more than a whole batch. */
 const BATCHES = 5
 const CHEAP_BATCH_SIZE = 20
-const PROFILED_RELOADS = 3
+const PROFILED_CHANGES = 3
 const CLIENTS = 8
 const POOL_PATH = `/apis/metallb.io/v1beta1/namespaces/${METALLB_NAMESPACE}/ipaddresspools/pool-0`
 
@@ -79,7 +85,7 @@ export async function measureStarts(launcher: string, shape: ShapeName, size: nu
 export async function measureTenants(
   launcher: string,
   tenants: number,
-): Promise<Readonly<{ costs: ChangeCosts; profiles: ByDaemon<ReloadProfile> }>> {
+): Promise<Readonly<{ costs: ChangeCosts; profiles: ByDaemon<ChangeProfile>; webhookProfile: ChangeProfile }>> {
   const objects = SHAPES.tenants.build(tenants).filter(({ metadata }) => metadata.name !== NODE)
   const configuration = objects.filter((object) => !isWorkload(object))
 
@@ -95,7 +101,9 @@ export async function measureTenants(
 
     const costs = await measureChanges(client, daemons)
     await createWorkloads(client, objects.filter(isWorkload))
-    return { costs, profiles: await profileReloads(client, daemons) }
+    const profiles = await profileChange(daemons, (round) => setLabel(client, POOL_PATH, round))
+    const { controller: webhookProfile } = await profileChange(daemons, () => reviewSmallerPool(client))
+    return { costs, profiles, webhookProfile }
   } finally {
     await Promise.all(started.map((daemon) => daemon.kill()))
     await fixture.server.stop()
@@ -121,8 +129,6 @@ async function measureChanges(client: ApiClient, daemons: Daemons): Promise<Chan
     await setLabel(client, POOL_PATH, round)
     await sleep(WRITE_DELAY_MS)
   }
-  // A dry run calls the webhooks, but causes no reload.
-  const shrinkPool = () => patch(client, `${POOL_PATH}?dryRun=All`, { spec: { addresses: [formatPoolCidr(0, 29)] } })
 
   // Each daemon first finishes the writes of its start.
   await sleep(WRITE_DELAY_MS)
@@ -130,7 +136,7 @@ async function measureChanges(client: ApiClient, daemons: Daemons): Promise<Chan
     namespace: (await measureChange(daemons, CHEAP_BATCH_SIZE, createNamespace)).controller,
     nodeLabel: await measureChange(daemons, CHEAP_BATCH_SIZE, labelNode),
     reload: await measureChange(daemons, 1, labelPool),
-    webhook: (await measureChange(daemons, 1, shrinkPool)).controller,
+    webhook: (await measureChange(daemons, 1, () => reviewSmallerPool(client))).controller,
   }
 }
 
@@ -162,17 +168,21 @@ async function createWorkloads(client: ApiClient, objects: readonly ShapeObject[
   })
 }
 
-/** Changes a pool several times, and returns the median of the probe's results, with the memory after the changes. */
-async function profileReloads(client: ApiClient, daemons: Daemons): Promise<ByDaemon<ReloadProfile>> {
+/** Makes a change several times, and returns the median of the probe's results, with the memory after the changes. */
+async function profileChange(
+  daemons: Daemons,
+  change: (round: number) => Promise<void>,
+): Promise<ByDaemon<ChangeProfile>> {
   const toggleProbes = () => {
     for (const name of DAEMONS) process.kill(daemons[name].pid, 'SIGUSR2')
   }
 
+  const earlierLines = mapDaemons((name) => daemons[name].lines.length)
   const memoryKib: ByDaemon<number>[] = []
-  for (const round of repeat(PROFILED_RELOADS, (index) => -index)) {
+  for (const round of repeat(PROFILED_CHANGES, (index) => -index)) {
     await sleep(WRITE_DELAY_MS)
     toggleProbes()
-    await setLabel(client, POOL_PATH, round)
+    await change(round)
     await sleep(2 * WRITE_DELAY_MS)
     toggleProbes()
     memoryKib.push(
@@ -182,14 +192,15 @@ async function profileReloads(client: ApiClient, daemons: Daemons): Promise<ByDa
   await sleep(WRITE_DELAY_MS)
 
   return mapDaemons((name) => {
-    const results = daemons[name].lines.filter(({ msg }) => msg === 'event loop probe')
-    if (results.length !== PROFILED_RELOADS) {
+    const results = daemons[name].lines.slice(earlierLines[name]).filter(({ msg }) => msg === 'event loop probe')
+    if (results.length !== PROFILED_CHANGES) {
       throw new Error(`a probe did not report: ${daemons[name].formatLogTail()}`)
     }
 
     const readMedian = (field: string) => median(results.map((result) => Number(result[field])))
     const memoryMib = Math.max(...memoryKib.map((sample) => sample[name])) / 1024
-    return { pause: { ms: readMedian('longestMs'), baselineMs: readMedian('totalMs') }, memoryMib }
+    const pause = { ms: readMedian('longestMs'), baselineMs: readMedian('totalMs') }
+    return { pause, ownPauseMs: readMedian('longestOwnMs'), memoryMib }
   })
 }
 
@@ -215,6 +226,11 @@ function mapDaemons<T>(read: (name: keyof Daemons) => T): ByDaemon<T> {
 /** Sets a label that no selector reads to a value that is new in each round. */
 async function setLabel(client: ApiClient, path: string, round: number): Promise<void> {
   await patch(client, path, { metadata: { labels: { revision: `round${round}` } } })
+}
+
+/** Shrinks a pool in a dry run, which calls the webhooks but causes no reload. */
+async function reviewSmallerPool(client: ApiClient): Promise<void> {
+  await patch(client, `${POOL_PATH}?dryRun=All`, { spec: { addresses: [formatPoolCidr(0, 29)] } })
 }
 
 async function patch(client: ApiClient, path: string, body: object): Promise<void> {

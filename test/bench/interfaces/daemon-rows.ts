@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The rows of the benchmark `interfaces` for the daemons and the webhook. */
-import { compareTimes } from '../measurement.ts'
-import { type ChangeCosts, DAEMONS, measureStarts, measureTenants } from './daemon-costs.ts'
-import { compareGrowth, memoize, type Row } from './row.ts'
+import { compareTimes, type Figure } from '../measurement.ts'
+import { type ChangeCosts, type ChangeProfile, DAEMONS, measureStarts, measureTenants } from './daemon-costs.ts'
+import { compareGrowth, MAX_GROWTH, memoize, type Row } from './row.ts'
 import { SHAPES, type ShapeName } from './shapes.ts'
 
 const START_SHAPES: readonly ShapeName[] = [
@@ -19,7 +19,8 @@ const MANY_TENANTS = 10 * FEW_TENANTS
 
 /** A change that affects no decision may cost at most this many times as much with ten times the tenants. */
 const MAX_IDLE_CHANGE_GROWTH = 2
-const MAX_GROWTH = 12
+/** The longest time without yielding that ARCHITECTURE.md allows. */
+const MAX_PAUSE_MS = 20
 /**
  * The longest pause, as a share of a whole reload. At 2 GHz, a time slice of 20 ms is about 5 %, and a garbage
  * collection can add as much. A reload that never yields has a share of about 50 %.
@@ -54,6 +55,11 @@ function buildChangeRow(subject: string, bound: number, select: (costs: ChangeCo
   }
 }
 
+function checkOwnPause({ ownPauseMs, pause }: ChangeProfile): Figure {
+  const note = `${pause.ms.toFixed(1)} ms with garbage collection`
+  return { value: ownPauseMs, unit: 'ms', threshold: MAX_PAUSE_MS, timer: 'the time slice', note }
+}
+
 function buildTenantRows(daemon: (typeof DAEMONS)[number]): readonly Row[] {
   const getProfile = async (launcher: string) => (await getTenants(launcher, MANY_TENANTS)).profiles[daemon]
   return [
@@ -62,6 +68,10 @@ function buildTenantRows(daemon: (typeof DAEMONS)[number]): readonly Row[] {
     {
       name: `${daemon} with 2,000 tenants: longest time without yielding, against the whole reload`,
       measure: async (launcher) => compareTimes((await getProfile(launcher)).pause, MAX_PAUSE_SHARE),
+    },
+    {
+      name: `${daemon} with 2,000 tenants: longest time without yielding, less garbage collection`,
+      measure: async (launcher) => checkOwnPause(await getProfile(launcher)),
     },
     {
       name: `${daemon} with 2,000 tenants: peak memory`,
@@ -77,5 +87,9 @@ export const DAEMON_ROWS: readonly Row[] = [
   ...START_SHAPES.flatMap((shape) => DAEMONS.map((daemon) => buildStartRow(shape, daemon))),
   buildChangeRow('controller, an unselected Namespace', MAX_IDLE_CHANGE_GROWTH, ({ namespace }) => namespace),
   buildChangeRow('webhook, a change of a pool', MAX_GROWTH, ({ webhook }) => webhook),
+  {
+    name: 'webhook with 2,000 tenants: longest time without yielding, less garbage collection',
+    measure: async (launcher) => checkOwnPause((await getTenants(launcher, MANY_TENANTS)).webhookProfile),
+  },
   ...DAEMONS.flatMap(buildTenantRows),
 ]

@@ -11,6 +11,8 @@ export type Cost = Readonly<{ cpuMs: number; outputBytes?: number }>
 const INPUT_GROWTH = 10
 /** A cost may grow by a fifth more than its input or its output. */
 const GROWTH_TOLERANCE = 1.2
+/** A job whose output does not grow may cost this many times as much with ten times the input. */
+export const MAX_GROWTH = GROWTH_TOLERANCE * INPUT_GROWTH
 
 /** Returns how much more a job costs with ten times the input. The bound is 12, unless the output grows more. */
 export function compareGrowth(large: Cost, tenTimes: Cost): Figure {
