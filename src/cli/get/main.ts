@@ -154,9 +154,9 @@ function resolveQuery({ kind, name }: Readonly<{ kind: Kind; name: string }>, na
  * Services, with fewer details. For any other kind, such a user gets the Forbidden error.
  */
 async function readListing(cluster: Cluster, clock: Clock, query: Query): Promise<Result> {
-  let read: StatusReading
+  let reading: StatusReading
   try {
-    read = await readStatus(cluster, clock, query)
+    reading = await readStatus(cluster, clock, query)
   } catch (error) {
     if (!isForbidden(error)) throw error
     if (query.kind !== 'service') {
@@ -172,19 +172,19 @@ async function readListing(cluster: Cluster, clock: Clock, query: Query): Promis
     return { listing, warnings: [warning], status: EXIT_CODE.ok }
   }
 
-  const { view } = read.sources
+  const { view } = reading.sources
   const { rows: requiredInputs, cells: optionalInputs } = INPUTS[query.kind]
   const reason = findUnreadableReason(view, ...requiredInputs)
   if (reason !== undefined) throw new OperationalError({ code: 'unread' }, reason)
   const unreadable = optionalInputs.flatMap((input) => view.unreadable?.[input] ?? [])
 
   return {
-    listing: buildListing(read, query),
+    listing: buildListing(reading, query),
     objectExists: view.configuration.objects.some(
       ({ kind, metadata }) => kind === CONFIG_KINDS[query.kind] && metadata.name === query.name,
     ),
-    warnings: [...new Set([...read.warnings, ...unreadable])],
-    status: read.controller.missingLeader === null ? EXIT_CODE.ok : EXIT_CODE.problemsFound,
+    warnings: [...new Set([...reading.warnings, ...unreadable])],
+    status: reading.controller.missingLeader === null ? EXIT_CODE.ok : EXIT_CODE.problemsFound,
   }
 }
 

@@ -207,13 +207,13 @@ function listWarnings({ missingLeader, report }: ControllerState, failures: Read
 
 /**
  * Builds the `status` response. Its `version` is that of the controller, if the controller has reported one. A caller
- * that already has the result of `buildStatusWithSymptoms` for this reading passes it as `known`.
+ * that already has the result of `buildStatusWithSymptoms` for this reading passes it as `prebuiltStatus`.
  */
 export async function buildClusterStatus(
   { sources, controller }: ClusterReading,
-  known?: StatusWithSymptoms,
+  prebuiltStatus?: StatusWithSymptoms,
 ): Promise<StatusResponse> {
-  const status = await buildStatusResponse(sources, known)
+  const status = await buildStatusResponse(sources, prebuiltStatus)
   // The reasons why these three inputs are unreadable must be added to `unchecked` here. Only the CLI reads these
   // inputs, so `buildStatusResponse` does not list them.
   const { Lease, GlobalService, LastGoodConfig } = sources.view.unreadable ?? {}

@@ -23,7 +23,7 @@ export type ExplainInputs = Pick<
     history: Pick<RecentLogBuffer, 'findEntries'>
     explainProbe?: AddressProbeExplainer | null
     /** The status of these sources, if the caller has computed it already. */
-    known?: StatusWithSymptoms | undefined
+    prebuiltStatus?: StatusWithSymptoms | undefined
   }>
 
 /** The data sources that `metallb explain` uses, together with the cluster status computed from them. */

@@ -29,7 +29,8 @@ export type ExplainQuery = Readonly<{ kind: string; name: string; nowMs: number 
  */
 export async function explain(inputs: ExplainInputs, { kind, name, nowMs }: ExplainQuery): Promise<ExplainResponse> {
   const explainedKind = parseKind(kind)
-  const { status, backends } = inputs.known ?? (await buildStatusWithSymptoms({ ...inputs, leader: () => null, nowMs }))
+  const { status, backends } =
+    inputs.prebuiltStatus ?? (await buildStatusWithSymptoms({ ...inputs, leader: () => null, nowMs }))
   const context = { ...inputs, cluster: { ...inputs.cluster, backends }, status }
   const explanation = await buildExplanation(context, explainedKind, name)
 

@@ -26,10 +26,13 @@ export type StatusWithSymptoms = Pick<FullSnapshot, 'backends'> & Readonly<{ sta
 
 /**
  * Builds the cluster status that `metallb status`, `metallb get` and the UI show. A caller that already has the result
- * of `buildStatusWithSymptoms` for these sources passes it as `known`.
+ * of `buildStatusWithSymptoms` for these sources passes it as `prebuiltStatus`.
  */
-export async function buildStatusResponse(sources: StatusSources, known?: StatusWithSymptoms): Promise<StatusResponse> {
-  const { status } = known ?? (await buildStatusWithSymptoms(sources))
+export async function buildStatusResponse(
+  sources: StatusSources,
+  prebuiltStatus?: StatusWithSymptoms,
+): Promise<StatusResponse> {
+  const { status } = prebuiltStatus ?? (await buildStatusWithSymptoms(sources))
 
   const mentions = status.findings.flatMap((finding) =>
     getAffectedObjectNames(finding, 'Service').map((key) => ({ key, finding })),
