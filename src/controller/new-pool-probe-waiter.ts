@@ -96,15 +96,15 @@ export class NewPoolProbeWaiter {
  */
 function listCandidates(
   { pools, l2ByPool, bgpByPool }: ConfigModel,
-  previous: ReadonlyMap<string, Candidate>,
+  previousCandidates: ReadonlyMap<string, Candidate>,
 ): readonly Candidate[] {
   return pools.flatMap((pool) => {
     const isAdvertised = (l2ByPool.get(pool.name) ?? []).length > 0
     const isBgpOnly = !isAdvertised && (bgpByPool.get(pool.name) ?? []).length > 0
     if (isBgpOnly) return []
 
-    const known = previous.get(pool.name)
-    return { pool, id: known?.pool === pool ? known.id : formatPoolNameWithRangeHash(pool), isAdvertised }
+    const previous = previousCandidates.get(pool.name)
+    return { pool, id: previous?.pool === pool ? previous.id : formatPoolNameWithRangeHash(pool), isAdvertised }
   })
 }
 

@@ -8,33 +8,28 @@ import { SelectorIndex } from '../model/label-index.ts'
 import { isControlPlaneNode, parseNode } from '../model/node/node.ts'
 import type { IPAddressPoolSpec, L2AdvertisementSpec, LabelSelector } from '../model/resources.generated.ts'
 
-/** Holds label selectors without duplicates, and identifies each by its JSON. */
-class DistinctSelectors {
-  readonly index = new SelectorIndex<string>()
-  readonly #ids = new Set<string>()
-
-  add(selector: LabelSelector): void {
-    const id = JSON.stringify(selector)
-    if (this.#ids.has(id)) return
-
-    // The errors of a selector are reported when the configuration is loaded.
-    const ignoredProblems = new ProblemCollector('').forName('', '')
-    this.index.add(parseLabelSelector(selector, '', ignoredProblems), id)
-    this.#ids.add(id)
-  }
-}
-
 /** The node and namespace selectors of a set of configuration objects. */
 export class SelectorUsage {
-  readonly #forNodes = new DistinctSelectors()
-  readonly #forNamespaces = new DistinctSelectors()
+  readonly #indexes = { Node: new SelectorIndex<string>(), Namespace: new SelectorIndex<string>() }
+  /** Identifies each indexed selector by its kind and JSON, because many objects may have the same one. */
+  readonly #ids = new Set<string>()
 
   /** Adds the selectors of a metallb.io object of any kind. */
   add({ spec }: KubeObject): void {
     const fields: Partial<IPAddressPoolSpec & L2AdvertisementSpec> = spec ?? {}
-    for (const selector of fields.nodeSelectors ?? []) this.#forNodes.add(selector)
-    for (const { preference } of fields.preferredNodeSelectors ?? []) this.#forNodes.add(preference)
-    for (const selector of fields.serviceAllocation?.namespaceSelectors ?? []) this.#forNamespaces.add(selector)
+    for (const selector of fields.nodeSelectors ?? []) this.#addSelector('Node', selector)
+    for (const { preference } of fields.preferredNodeSelectors ?? []) this.#addSelector('Node', preference)
+    for (const selector of fields.serviceAllocation?.namespaceSelectors ?? []) this.#addSelector('Namespace', selector)
+  }
+
+  #addSelector(kind: 'Node' | 'Namespace', selector: LabelSelector): void {
+    const id = kind + JSON.stringify(selector)
+    if (this.#ids.has(id)) return
+
+    // The errors of a selector are reported when the configuration is loaded.
+    const ignoredProblems = new ProblemCollector('').forName('', '')
+    this.#indexes[kind].add(parseLabelSelector(selector, '', ignoredProblems), id)
+    this.#ids.add(id)
   }
 
   /**
@@ -43,7 +38,7 @@ export class SelectorUsage {
    */
   describeNode(object: KubeObject): unknown {
     const node = parseNode(object)
-    return { ...node, labels: this.#forNodes.index.find(node.labels), isControlPlane: isControlPlaneNode(node) }
+    return { ...node, labels: this.#indexes.Node.find(node.labels), isControlPlane: isControlPlaneNode(node) }
   }
 
   /** Returns the selectors that match a Namespace, or null if its labels are unknown. None match a missing one. */
@@ -51,6 +46,6 @@ export class SelectorUsage {
     if (!object) return new Set()
 
     const labels = getUntruncatedLabels(object)
-    return labels && this.#forNamespaces.index.find(labels)
+    return labels && this.#indexes.Namespace.find(labels)
   }
 }

@@ -11,7 +11,9 @@ import { type Labels, matchesSelector, type Selector } from './label-selector.ts
 const ANY_TERM = ''
 
 function listTerms(labels: Labels): readonly string[] {
-  return [ANY_TERM, ...Object.entries(labels).flatMap(([key, value]) => [key, `${key}=${value}`])]
+  const terms = [ANY_TERM]
+  for (const [key, value] of Object.entries(labels)) terms.push(key, `${key}=${value}`)
+  return terms
 }
 
 class ItemsByTerm<T> {
@@ -45,8 +47,10 @@ class ItemsByTerm<T> {
   }
 }
 
+type LabeledObject = Readonly<{ name: string; labels: Labels }>
+
 /** Finds objects by name or by label selectors. The objects must not change. */
-export class LabelIndex<T extends Readonly<{ name: string; labels: Labels }>> {
+export class LabelIndex<T extends LabeledObject = LabeledObject> {
   readonly items: readonly T[]
   readonly byName: ReadonlyMap<string, T>
   /** The names of all objects, sorted. */

@@ -160,12 +160,12 @@ export function* loadConfigInSteps(
 }
 
 function indexNamespaces(objects: readonly KubeObject[]): Namespaces {
-  const { known = [], unknown = [] } = Object.groupBy(objects, (object) =>
-    getUntruncatedLabels(object) ? 'known' : 'unknown',
+  const { complete = [], truncated = [] } = Object.groupBy(objects, (object) =>
+    getUntruncatedLabels(object) ? 'complete' : 'truncated',
   )
   return {
-    known: new LabelIndex(known.map(({ metadata }) => metadata)),
-    unknown: new Set(unknown.map(({ metadata }) => metadata.name)),
+    index: new LabelIndex(complete.map(({ metadata }) => metadata)),
+    truncated: new Set(truncated.map(({ metadata }) => metadata.name)),
   }
 }
 
