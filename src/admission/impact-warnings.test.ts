@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import {
@@ -11,6 +12,7 @@ import {
   withReplacesAnnotation,
 } from '../../test/framework/builders/model/kube-objects.ts'
 import type { KubeObject } from '../lib/kube-object.ts'
+import { runToCompletion } from '../lib/steps.ts'
 import { parseService } from '../model/service/service.ts'
 import { buildImpactWarnings } from './impact-warnings.ts'
 
@@ -155,9 +157,11 @@ const CASES: Readonly<{
 ]
 for (const { name, others, old, updated, warning } of CASES) {
   test(`the admission webhook returns ${warning ? 'a' : 'no'} warning about affected Services when ${name}`, () => {
-    const warnings = buildImpactWarnings(
-      { old, updated },
-      { objects: [buildNodeObject('n'), ...others, old], namespace: NAMESPACE, services },
+    const warnings = runToCompletion(
+      buildImpactWarnings(
+        { old, updated },
+        { objects: [buildNodeObject('n'), ...others, old], namespace: NAMESPACE, services },
+      ),
     )
     assert.match(warnings.join(), warning ?? /^$/)
   })
@@ -167,9 +171,12 @@ test('the admission webhook warns that a dual-stack Service loses only one addre
   const [old, updated] = [1, 2].map((net) => buildPoolObject('lan', ['192.0.2.0/28', `2001:db8:${net}::/120`]))
   assert.ok(old && updated && services[0])
   const dual = { ...services[0], key: 'shop/web', ingress: [{ ip: '192.0.2.1' }, { ip: '2001:db8:1::1' }] }
-  assert.deepEqual(buildImpactWarnings({ old, updated }, { objects: [old], namespace: NAMESPACE, services: [dual] }), [
-    '1 Service loses its address of one IP family with this change of IPAddressPool lan: shop/web. Keep the addresses that are in use in a pool.',
-  ])
+  assert.deepEqual(
+    runToCompletion(buildImpactWarnings({ old, updated }, { objects: [old], namespace: NAMESPACE, services: [dual] })),
+    [
+      '1 Service loses its address of one IP family with this change of IPAddressPool lan: shop/web. Keep the addresses that are in use in a pool.',
+    ],
+  )
 })
 
 for (const { name, ranges, expected } of [
@@ -192,7 +199,9 @@ for (const { name, ranges, expected } of [
     )
     const objects = [buildNodeObject('n'), ...successors, buildL2Advertisement('a', { ipAddressPools: ['lan'] }), LAN]
 
-    const warnings = buildImpactWarnings({ old: LAN, updated: null }, { objects, namespace: NAMESPACE, services })
+    const warnings = runToCompletion(
+      buildImpactWarnings({ old: LAN, updated: null }, { objects, namespace: NAMESPACE, services }),
+    )
 
     assert.equal(warnings.join('\n'), expected)
   })

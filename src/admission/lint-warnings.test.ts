@@ -9,6 +9,7 @@ import {
   NAMESPACE,
 } from '../../test/framework/builders/model/kube-objects.ts'
 import { ACKNOWLEDGED_WARNINGS_ANNOTATION } from '../lib/kube-object.ts'
+import { runToCompletion } from '../lib/steps.ts'
 import { parseCidr } from '../net/prefix.ts'
 import { buildLintWarnings } from './lint-warnings.ts'
 
@@ -80,6 +81,6 @@ for (const { name, existing, object, expected } of CASES) {
   test(`buildLintWarnings returns the expected warnings for ${name}`, () => {
     const nodeNetworks = [parseCidr('192.0.2.0/24') ?? assert.fail()]
     const input = { objects: [...CLUSTER, ...existing], namespace: NAMESPACE, nodeNetworks }
-    assert.match(buildLintWarnings(object, input).join(), expected)
+    assert.match(runToCompletion(buildLintWarnings(object, input)).join(), expected)
   })
 }

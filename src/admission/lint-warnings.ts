@@ -6,8 +6,9 @@ import { buildLintWarning, listMetallbObjects } from '../diagnostics/lint/lint-c
 import { lintNodeSelectors } from '../diagnostics/lint/node-selectors.ts'
 import type { Problem } from '../lib/config-problem.ts'
 import { getObjectKey, getObjectRefKey, type KubeObject } from '../lib/kube-object.ts'
+import { mapInSteps } from '../lib/steps.ts'
 import { listAcknowledgedCodes } from '../model/config/acknowledgement-annotation.ts'
-import { loadConfig } from '../model/config/load-config.ts'
+import { loadConfigInSteps } from '../model/config/load-config.ts'
 import { formatList } from '../model/message-format.ts'
 import { doesPoolOverlapNetwork } from '../model/pool/pool.ts'
 import { type Cidr, formatCidr } from '../net/prefix.ts'
@@ -23,20 +24,25 @@ export type AdmissionLintInput = Readonly<{
 const LINTED_KINDS = new Set(['IPAddressPool', 'L2Advertisement', 'BGPAdvertisement', 'BGPPeer'])
 const MAX_WARNINGS = 10
 
-/** Returns the warnings about an applied object, and those that it newly causes in other objects. */
-export function buildLintWarnings(object: KubeObject, input: AdmissionLintInput): readonly string[] {
+/**
+ * Returns the warnings about an applied object, and those that it newly causes in other objects. Yields wherever it may
+ * be interrupted.
+ */
+export function* buildLintWarnings(object: KubeObject, input: AdmissionLintInput): Generator<void, readonly string[]> {
   if (object.metadata.namespace !== input.namespace || !LINTED_KINDS.has(object.kind)) return []
 
   const key = getObjectKey(object)
-  const objects = [...input.objects.filter((other) => getObjectKey(other) !== key), object]
-  const after = lint({ ...input, objects })
+  const objectsByKey = new Map(yield* mapInSteps(input.objects, (other) => [getObjectKey(other), other] as const))
+  // The applied object comes last, like its warnings.
+  objectsByKey.delete(key)
+  objectsByKey.set(key, object)
+  const after = yield* lint({ ...input, objects: [...objectsByKey.values()] })
 
   // A warning about another object is shown only if it is new. If all warnings are about the applied object, the
   // previous configuration does not need to be linted.
   const isOwn = (problem: Problem) => getObjectRefKey(problem.object) === key
-  const previousProblems = after.every(isOwn) ? [] : lint(input)
+  const previousProblems = after.every(isOwn) ? [] : yield* lint(input)
   const before = new Set(previousProblems.map(formatAdmissionProblem))
-  const objectsByKey = new Map(objects.map((other) => [getObjectKey(other), other]))
 
   return after
     .filter((problem) => isOwn(problem) || !before.has(formatAdmissionProblem(problem)))
@@ -54,12 +60,12 @@ function isAcknowledged({ code, object: ref }: Problem, objects: ReadonlyMap<str
  * Returns the warnings about a configuration: problems with node selectors, restrictions that have no effect, and
  * Layer 2 pools that are outside the networks of all nodes.
  */
-function lint({ objects, namespace, nodeNetworks }: AdmissionLintInput): readonly Problem[] {
-  const context = { draft: loadConfig(objects, { namespace }), objects, invalidKinds: new Set<string>() }
+function* lint({ objects, namespace, nodeNetworks }: AdmissionLintInput): Generator<void, readonly Problem[]> {
+  const context = { draft: yield* loadConfigInSteps(objects, { namespace }), objects, invalidKinds: new Set<string>() }
   const { pools, l2ByPool } = context.draft.model
   const poolObjects = new Map(listMetallbObjects(context, 'IPAddressPool').map((pool) => [pool.metadata.name, pool]))
 
-  const poolsOutsideNetworks = pools.flatMap((pool) => {
+  const poolsOutsideNetworks = yield* mapInSteps(pools, (pool) => {
     const networks = nodeNetworks.filter(({ family }) => pool.blocks.some(({ range }) => range.family === family))
     const object = poolObjects.get(pool.name)
     if (!object || !l2ByPool.has(pool.name) || networks.length === 0) return []
@@ -73,5 +79,7 @@ function lint({ objects, namespace, nodeNetworks }: AdmissionLintInput): readonl
     return buildLintWarning(object, { field: 'spec.addresses', code: 'poolOutsideNetworks', message })
   })
 
-  return [...lintNodeSelectors(context), ...lintIneffectiveRestrictions(context), ...poolsOutsideNetworks]
+  const selectorWarnings = [...lintNodeSelectors(context)]
+  yield
+  return [...selectorWarnings, ...lintIneffectiveRestrictions(context), ...poolsOutsideNetworks.flat()]
 }

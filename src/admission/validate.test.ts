@@ -52,7 +52,7 @@ type WebhookCall = Readonly<{
 async function callWebhook({ objects, operation, object, requests = [], isUnauthenticated }: WebhookCall) {
   const lines: string[] = []
   const log = createLog('all', (line) => lines.push(line))
-  const context = { api: createFakeApi(objects, requests), namespace: NAMESPACE, log, getImpactWarnings: () => [] }
+  const context = { api: createFakeApi(objects, requests), namespace: NAMESPACE, log }
   const route = createWebhookRoute('/x', !isUnauthenticated, context)
   assert.ok(route.review === 'admission')
   const { metadata, kind } = object
@@ -715,7 +715,7 @@ test('webhook fails the request instead of deciding when the API server is unava
   const error = new KubeError({ code: 'unavailable', status: 0, retryAfterMs: null }, 'nobody answers')
   const api = { ...createFakeApi([]), request: () => Promise.reject(error) }
   const log = createLog('none')
-  const route = createWebhookRoute('/x', true, { api, namespace: NAMESPACE, log, getImpactWarnings: () => [] })
+  const route = createWebhookRoute('/x', true, { api, namespace: NAMESPACE, log })
   assert.ok(route.review === 'admission')
   const request = { uid: 'u', operation: 'CREATE', object: buildPoolObject('a', [A]), oldObject: null } as const
   const requests = route.decide(request, async (work) => work())
@@ -723,7 +723,7 @@ test('webhook fails the request instead of deciding when the API server is unava
 })
 
 test('conversion webhook converts BGPPeers in both directions and rejects other kinds and versions', async () => {
-  const context = { api: createFakeApi([]), namespace: NAMESPACE, log: createLog('none'), getImpactWarnings: () => [] }
+  const context = { api: createFakeApi([]), namespace: NAMESPACE, log: createLog('none') }
   const route = createWebhookRoute('/convert', false, context)
   assert.ok(route.review === 'conversion')
   const convert = (desiredApiVersion: string, objects: readonly KubeObject[]) =>

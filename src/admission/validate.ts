@@ -10,12 +10,13 @@ import { iterateListPages } from '../kube/objects.ts'
 import { ObjectTrimmer } from '../kube/trim-cached-objects.ts'
 import type { Problem } from '../lib/config-problem.ts'
 import { formatProblem } from '../lib/config-problem.ts'
-import type { ScheduleTaskFn } from '../lib/fair-scheduler.ts'
+import { type ScheduleTaskFn, scheduleSteps } from '../lib/fair-scheduler.ts'
 import type { Json } from '../lib/kube-json.ts'
 import { getObjectKey, getObjectRefKey, type KubeObject, REPLACED_OBJECTS_ANNOTATION } from '../lib/kube-object.ts'
 import { formatPluralizedCount, pluralize } from '../lib/plural.ts'
+import { mapInSteps } from '../lib/steps.ts'
 import { validateAgainstCrdSchema } from '../manifests/validate-against-crd.ts'
-import { type LoadConfigOptions, loadConfig } from '../model/config/load-config.ts'
+import { type LoadConfigOptions, loadConfigInSteps } from '../model/config/load-config.ts'
 import { parseReplacedNames } from '../model/config/replaces-annotation.ts'
 import { formatNamedList } from '../model/message-format.ts'
 import type { BGPPeerSpec } from '../model/resources.generated.ts'
@@ -89,26 +90,30 @@ async function validateWithLiveObjects(
 ): Promise<ObjectValidation> {
   // An unauthenticated caller must learn nothing about other objects, so the object is validated by itself.
   if (api === null) {
-    const { errors } = await compute(() => validateWithExistingObjects(object, [], { namespace }))
+    const { errors } = await scheduleSteps(compute, validateWithExistingObjects(object, [], { namespace }))
     return { ...VALID, errors }
   }
 
   const reader = createAdmissionObjectReader(api)
-  const resources = [rule.resource, ...(rule.related ?? [])]
-  const lists = await Promise.all(resources.map((resource) => listFromApiServer(reader, resource, namespace)))
-  const existing = lists.flat()
+  const list = async (resources: readonly ApiResource[]) => {
+    const lists = await Promise.all(resources.map((resource) => listFromApiServer(reader, resource, namespace)))
+    return lists.flat()
+  }
+  const existing = await list([rule.resource, ...(rule.related ?? [])])
 
   // All speakers must support the annotation metallb.io/replaces. If it is used, find the nodes that still run MetalLB.
   const usesReplaces = await compute(() => replacesOrIsReplaced(object, existing))
   // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- a trimmed Pod has a subset of a Pod's fields
-  const pods = usesReplaces ? ((await listFromApiServer(reader, PODS, namespace)) as Json<V1Pod>[]) : []
+  const pods = usesReplaces ? ((await list([PODS])) as Json<V1Pod>[]) : []
   const metallbNodes = listUpstreamSpeakerNodes(pods)
   const scope = { namespace, admission: { name: object.metadata.name, metallbNodes } }
+  const validate = (moreObjects: readonly KubeObject[]) =>
+    scheduleSteps(compute, validateWithExistingObjects(object, existing.concat(moreObjects), scope))
 
-  const result = await compute(() => validateWithExistingObjects(object, existing, scope))
+  const result = await validate([])
   if (result.missing.length > 0 && result.errors.length === 0) {
     // A referenced object, such as a Secret, may look missing only because its kind has not been listed yet.
-    const missing = await checkReferences(result.missing, reader, { object, existing, scope, compute })
+    const missing = await checkReferences(result.missing, list, validate)
     return { ...result, missing }
   }
 
@@ -117,7 +122,7 @@ async function validateWithLiveObjects(
 
   const allNamespaces = ''
   const nodes = await listFromApiServer(reader, NODES, allNamespaces)
-  return await compute(() => validateWithExistingObjects(object, [...existing, ...nodes], scope))
+  return await validate(nodes)
 }
 
 /**
@@ -139,13 +144,6 @@ const REFERENCED_RESOURCES: ReadonlyMap<string, ApiResource> = new Map<string, A
   ['unknownCommunity', COMMUNITIES],
 ])
 
-type ValidationInput = Readonly<{
-  object: KubeObject
-  existing: readonly KubeObject[]
-  scope: LoadConfigOptions
-  compute: ScheduleTaskFn
-}>
-
 /**
  * Lists the resources that the `unresolved` references point to, and validates the object again with those objects.
  * Returns the errors and missing references that it then has, which the caller reports as warnings. Returns none if
@@ -153,17 +151,12 @@ type ValidationInput = Readonly<{
  */
 async function checkReferences(
   unresolved: readonly Problem[],
-  reader: LiveReader,
-  { object, existing, scope, compute }: ValidationInput,
+  list: (resources: ApiResource[]) => Promise<KubeObject[]>,
+  validate: (moreObjects: KubeObject[]) => Promise<ObjectValidation>,
 ): Promise<readonly Problem[]> {
   const resources = new Set(unresolved.flatMap(({ code }) => REFERENCED_RESOURCES.get(code) ?? []))
   try {
-    const referenced = await Promise.all(
-      Array.from(resources, (resource) => listFromApiServer(reader, resource, scope.namespace)),
-    )
-    const { errors, missing } = await compute(() =>
-      validateWithExistingObjects(object, [...existing, ...referenced.flat()], scope),
-    )
+    const { errors, missing } = await validate(await list([...resources]))
     return [...errors, ...missing]
   } catch (error) {
     if (error instanceof KubeError) return []
@@ -293,25 +286,26 @@ type ObjectValidation = Readonly<{
  * because the model reports a conflict on the object whose name sorts later, and that object need not be the candidate.
  *
  * Pre-existing errors are ignored, so that an invalid configuration can be repaired one object at a time. References to
- * missing objects are admitted, because the missing objects may be created later.
+ * missing objects are admitted, because the missing objects may be created later. Yields wherever it may be
+ * interrupted.
  */
-export function validateWithExistingObjects(
+export function* validateWithExistingObjects(
   candidate: KubeObject,
   existing: readonly KubeObject[],
   scope: LoadConfigOptions,
-): ObjectValidation {
+): Generator<void, ObjectValidation> {
   const structure = validateAgainstCrdSchema(candidate)
   if (!structure.ok) return { errors: structure.problems.filter(isPermanentError), warnings: [], missing: [] }
 
-  const readable = existing.flatMap(normalizeStoredObject)
+  const readable = (yield* mapInSteps(existing, normalizeStoredObject)).flat()
   const key = getObjectKey(candidate)
   const others = readable.filter((object) => getObjectKey(object) !== key)
-  const after = loadConfig([...others, structure.object], scope).problems
+  const { problems: after } = yield* loadConfigInSteps([...others, structure.object], scope)
 
   const isAboutCandidate = ({ object }: Problem) => getObjectRefKey(object) === key
   const errors = after.filter(isPermanentError)
   // The previous configuration is loaded only if other objects have errors, to tell which of those errors are new.
-  const previousProblems = errors.every(isAboutCandidate) ? [] : loadConfig(readable, scope).problems
+  const previousProblems = errors.every(isAboutCandidate) ? [] : (yield* loadConfigInSteps(readable, scope)).problems
   const before = new Set(previousProblems.map(formatProblemKey))
 
   return {

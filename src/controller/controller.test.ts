@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import {
@@ -18,6 +19,7 @@ import { ADDRESS_ASSIGNED_CONDITION, parseServiceStatus } from '../ipam/service-
 import { systemClock } from '../lib/clock.ts'
 import type { KubeObject } from '../lib/kube-object.ts'
 import { createLog } from '../lib/log.ts'
+import { runToCompletion } from '../lib/steps.ts'
 import { Controller } from './controller.ts'
 
 const buildMetadata = (name: string, namespace: string, annotations: Record<string, string> = {}) => ({
@@ -601,7 +603,7 @@ function getPoolDeletionWarning(
   const old = view.configuration.objects.find(
     ({ kind, metadata }) => kind === 'IPAddressPool' && metadata.name === name,
   )
-  return old ? buildImpactWarnings({ old, updated: null }, buildImpactAnalysisInput(view)).join() : ''
+  return old ? runToCompletion(buildImpactWarnings({ old, updated: null }, buildImpactAnalysisInput(view))).join() : ''
 }
 
 test('Controller writes the release of an address before its assignment in another namespace, despite a write backlog', async () => {

@@ -54,11 +54,11 @@ test('LastGoodConfigWriter writes only the latest changed configuration, and wri
     buildLastGoodConfig(buildPoolObject('b', ['10.0.0.0/24'])),
   ]
   writer.save(a)
-  assert.deepEqual(await waitForWrites(1), [serializeLastGoodConfig(a)])
+  assert.deepEqual(await waitForWrites(1), [runToCompletion(serializeLastGoodConfig(a))])
   writer.save(buildLastGoodConfig(buildPoolObject('a', ['10.0.0.0/24'])))
   assert.equal((await waitForWrites(1)).length, 1)
   for (const valid of [b, buildLastGoodConfig(), b]) writer.save(valid)
-  assert.deepEqual((await waitForWrites(2)).slice(1), [serializeLastGoodConfig(b)])
+  assert.deepEqual((await waitForWrites(2)).slice(1), [runToCompletion(serializeLastGoodConfig(b))])
   writer.reset()
   lease.mayWrite = false
   writer.save(a)
@@ -76,17 +76,22 @@ test('LastGoodConfigWriter flushes the latest configuration when closed during t
     buildLastGoodConfig(buildPoolObject('b', ['10.0.0.0/24'])),
   ]
   writer.save(a)
-  assert.deepEqual(await waitForWrites(1), [serializeLastGoodConfig(a)])
+  assert.deepEqual(await waitForWrites(1), [runToCompletion(serializeLastGoodConfig(a))])
   writer.save(b)
   await writer.close()
   writer.reset()
-  assert.deepEqual(await waitForWrites(2), [serializeLastGoodConfig(a), serializeLastGoodConfig(b)])
+  assert.deepEqual(await waitForWrites(2), [
+    runToCompletion(serializeLastGoodConfig(a)),
+    runToCompletion(serializeLastGoodConfig(b)),
+  ])
 })
 
 test('LastGoodConfigWriter writes nothing if the stored configuration is identical', async () => {
   const { api, writer } = createFixture()
   const valid = buildLastGoodConfig(buildPoolObject('a', ['10.0.0.0/24']))
-  const binaryData = { 'configuration.json.gz': gzipSync(serializeLastGoodConfig(valid)).toString('base64') }
+  const binaryData = {
+    'configuration.json.gz': gzipSync(runToCompletion(serializeLastGoodConfig(valid))).toString('base64'),
+  }
   api.responses.push({ binaryData })
   writer.save(valid)
   while (api.requests.length === 0) await sleepBriefly()

@@ -2,7 +2,7 @@
 
 import { ConfigMapPublisher } from '../daemon/configmap-publisher.ts'
 import { Job } from '../daemon/job.ts'
-import { serializeLastGoodConfigInSteps } from '../daemon/last-good-config-codec.ts'
+import { serializeLastGoodConfig } from '../daemon/last-good-config-codec.ts'
 import {
   encodeLastGoodConfigMap,
   type KubeApiWithNamespace,
@@ -113,7 +113,7 @@ export class LastGoodConfigWriter {
   }
 
   async #write(): Promise<boolean> {
-    const text = this.#config && (await this.#timeSlicer.run(serializeLastGoodConfigInSteps(this.#config)))
+    const text = this.#config && (await this.#timeSlicer.run(serializeLastGoodConfig(this.#config)))
     if (text === null || this.#config === null || !this.#options.mayWrite()) return false
 
     this.#publisher.stored ??= await this.#readStored()

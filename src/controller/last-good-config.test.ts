@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Tests a controller that starts while the configuration is invalid. */
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import {
@@ -17,6 +18,7 @@ import { runInBackground } from '../lib/background-task.ts'
 import { systemClock } from '../lib/clock.ts'
 import type { KubeObject } from '../lib/kube-object.ts'
 import { createLog } from '../lib/log.ts'
+import { runToCompletion } from '../lib/steps.ts'
 import type { LastGoodConfig } from '../model/config/merge-last-good.ts'
 import { Controller } from './controller.ts'
 
@@ -30,7 +32,7 @@ function serializeLastGood(...objects: KubeObject[]): string {
   const configuration = new ConfigStore(NAMESPACE)
   for (const object of objects) configuration.apply({ type: 'applied', object })
   configuration.reload()
-  return serializeLastGoodConfig(configuration.lastGood)
+  return runToCompletion(serializeLastGoodConfig(configuration.lastGood))
 }
 
 function createFixture(...objects: KubeObject[]) {
@@ -50,7 +52,7 @@ function createFixture(...objects: KubeObject[]) {
     standby: true,
     lastGoodWriter: {
       load: () => resolveLoad.promise,
-      save: (valid: LastGoodConfig) => void saved.push(serializeLastGoodConfig(valid)),
+      save: (valid: LastGoodConfig) => void saved.push(runToCompletion(serializeLastGoodConfig(valid))),
       reset: () => {},
     },
   })

@@ -116,7 +116,10 @@ export class ServiceReconciler {
     })
 
     const common = { statuses, writer: this.#writer, clock, namespace }
-    const listDesired = () => [...buildPoolStatuses(table, statuses), ...options.listPeerStatuses()]
+    function* listDesired() {
+      yield* buildPoolStatuses(table, statuses)
+      yield* options.listPeerStatuses()
+    }
     this.#counterWriter = new PoolAndPeerStatusWriter({ ...common, listDesired })
 
     const recordEvent = this.#writer.enqueueEvent.bind(this.#writer)

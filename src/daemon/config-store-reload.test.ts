@@ -183,7 +183,7 @@ test('ConfigStore.reloadInSteps includes an object that is applied during the re
 })
 
 test('ConfigStore.reloadInSteps uses a last valid configuration that is restored during the reload', () => {
-  const saved = serializeLastGoodConfig(createStore(BASE_OBJECTS).lastGood)
+  const saved = runToCompletion(serializeLastGoodConfig(createStore(BASE_OBJECTS).lastGood))
   const store = createStore([BROKEN_POOL])
   const steps = store.reloadInSteps()
   steps.next()

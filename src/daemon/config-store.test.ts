@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import {
@@ -15,6 +16,7 @@ import {
   withReplacesAnnotation,
 } from '../../test/framework/builders/model/kube-objects.ts'
 import type { KubeObject } from '../lib/kube-object.ts'
+import { runToCompletion } from '../lib/steps.ts'
 import { getConfigPart } from '../model/config/config-error-scope.ts'
 import { ConfigStore } from './config-store.ts'
 import { serializeLastGoodConfig } from './last-good-config-codec.ts'
@@ -367,7 +369,7 @@ test('ConfigStore.restoreLastGood preserves the metallb.io/replaces annotations 
     next.apply({ type: 'applied', object })
   }
   const { pools } = first.reload() ?? {}
-  next.restoreLastGood(serializeLastGoodConfig(first.lastGood))
+  next.restoreLastGood(runToCompletion(serializeLastGoodConfig(first.lastGood)))
   assert.deepEqual(next.reload()?.pools, pools)
   assert.deepEqual(
     next.model?.peers.map(({ name }) => name),

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { assert as check, jsonValue, property } from 'fast-check'
@@ -14,6 +15,7 @@ import {
   NAMESPACE,
 } from '../../test/framework/builders/model/kube-objects.ts'
 import type { KubeObject } from '../lib/kube-object.ts'
+import { runToCompletion } from '../lib/steps.ts'
 import { ConfigStore } from './config-store.ts'
 import { serializeLastGoodConfig } from './last-good-config-codec.ts'
 
@@ -84,13 +86,13 @@ for (const { name, steps } of CASES) {
     const started = new ConfigStore(NAMESPACE)
     applyAndReload(started, [...objects.values()])
     assert.notEqual(started.getBlockingError(), null)
-    const text = serializeLastGoodConfig(running.lastGood)
+    const text = runToCompletion(serializeLastGoodConfig(running.lastGood))
     assert.doesNotMatch(text, /open|sesame|c2VzYW1l/)
     started.restoreLastGood(text)
     assert.equal(started.needsReload, true)
     assert.deepEqual(started.reload(), running.model)
     assert.equal(started.getBlockingError(), null)
-    assert.equal(serializeLastGoodConfig(started.lastGood), text)
+    assert.equal(runToCompletion(serializeLastGoodConfig(started.lastGood)), text)
   })
 }
 
@@ -108,7 +110,7 @@ test('restoring the last known good configuration omits BGP peers whose password
   assert.deepEqual(listPeerPasswords(running), ['n1 more: null', 'n1 one: sesame', 'n2 more: null', 'n2 two: open'])
   const started = new ConfigStore(NAMESPACE)
   applyAndReload(started, [...INITIAL_OBJECTS.filter((object) => object !== SECRET), two])
-  started.restoreLastGood(serializeLastGoodConfig(running.lastGood))
+  started.restoreLastGood(runToCompletion(serializeLastGoodConfig(running.lastGood)))
   started.reload()
   assert.deepEqual(listPeerPasswords(started), ['n1 more: null', 'n2 more: null'])
   assert.deepEqual([started.findLostPeer('n1'), started.findLostPeer('n2')], ['one', 'two'])
@@ -121,7 +123,10 @@ test('serializeLastGoodConfig is independent of object order, so that a restart 
   const [first, second] = [new ConfigStore(NAMESPACE), new ConfigStore(NAMESPACE)]
   applyAndReload(first, INITIAL_OBJECTS)
   applyAndReload(second, INITIAL_OBJECTS.toReversed())
-  assert.equal(serializeLastGoodConfig(first.lastGood), serializeLastGoodConfig(second.lastGood))
+  assert.equal(
+    runToCompletion(serializeLastGoodConfig(first.lastGood)),
+    runToCompletion(serializeLastGoodConfig(second.lastGood)),
+  )
 })
 
 test('restoring the last known good configuration never fails on arbitrary text, and restores nothing from invalid content', () => {

@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The property tests of the allocator that need hundreds of histories each. */
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as fc from 'fast-check'
-import { AllocatorFixture } from '../../test/framework/builders/ipam/allocator-fixture.ts'
+import { AllocatorFixture, convergeServiceBatch } from '../../test/framework/builders/ipam/allocator-fixture.ts'
 import {
   historyArbitrary,
   listAssignableAddresses,
@@ -17,7 +18,6 @@ import { formatIp, parseIp } from '../net/ip.ts'
 import { findAllocation } from './allocate.ts'
 import { parseAllocationRequest } from './allocation-request.ts'
 import { AllocationTable } from './allocation-table.ts'
-import { convergeServiceBatch } from './converge-service-batch.ts'
 import { getSharingParams } from './ip-sharing.ts'
 import { validateExistingAddresses } from './validate-existing-addresses.ts'
 

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { convergeServiceBatch } from '../../test/framework/builders/ipam/allocator-fixture.ts'
 import {
   applyAllocationToService,
   buildPool,
@@ -15,7 +17,7 @@ import {
 import type { Pool } from '../model/pool/pool.ts'
 import type { Service } from '../model/service/service.ts'
 import { AllocationTable } from './allocation-table.ts'
-import { convergeServiceBatch, convergeServiceBatchIncrementally } from './converge-service-batch.ts'
+import { convergeServiceBatchIncrementally } from './converge-service-batch.ts'
 
 const a = buildPool('a', '192.0.2.0/30')
 const tiny = buildPool('a', '192.0.2.0/31')
@@ -324,7 +326,8 @@ for (const { name, makeService } of BATCH_CASES) {
     const services = Array.from({ length: 200 }, (_, index) => makeService(index))
     const steps = [...convergeServiceBatchIncrementally(table, services)]
     assert.equal(steps.filter((step) => step !== null).length, services.length)
-    const first = steps.findIndex((step) => step !== null)
+    // The first two steps start the pass and sort the Services.
+    const first = steps.slice(2).findIndex((step) => step !== null)
     assert.ok(first === 0 || first >= services.length, `the first result was yielded after ${first} steps`)
   })
 }

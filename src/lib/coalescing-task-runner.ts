@@ -6,7 +6,7 @@
  * so that timers and sockets wait for at most one slice (the budget is 20 ms). A trigger that arrives while the work is
  * running starts it again afterwards.
  */
-import { computeTimeSliceDeadline } from './time-slice-deadline.ts'
+import { runTimeSlice } from './steps.ts'
 
 /** Runs a generator function in time slices whenever it is triggered, and coalesces repeated triggers. */
 export class CoalescingTaskRunner {
@@ -60,14 +60,7 @@ export class CoalescingTaskRunner {
       this.#running = this.#work()
     }
 
-    const end = computeTimeSliceDeadline()
-    while (performance.now() < end) {
-      const { done } = this.#running.next()
-      if (done === true) {
-        this.#running = null
-        break
-      }
-    }
+    if (runTimeSlice(this.#running).done) this.#running = null
 
     if (this.#running || this.#triggered) this.#schedule()
     else this.#resolveIdleWaiters()

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 
 /**
- * Length of one time slice in milliseconds. Timers and sockets may be delayed by at most 20 ms, and the other work of
- * an event loop iteration must fit into that limit too.
+ * Length of one time slice in milliseconds. Timers and sockets may be delayed by at most 20 ms. A slice overruns by its
+ * last step, and the slices of other tasks in the same event loop iteration must fit into that limit too.
  */
-const TIME_SLICE_MS = 8
+const TIME_SLICE_MS = 4
 
 /**
  * Returns the time at which work that starts now must yield to the event loop, in milliseconds on the clock of

@@ -3,12 +3,13 @@
  * Measures address allocation: for all Services from scratch, for all Services after a restart, and for one Service
  * among many.
  */
+
 import assert from 'node:assert/strict'
 import { performance } from 'node:perf_hooks'
 import { AllocationTable } from '../../src/ipam/allocation-table.ts'
 import { convergeService } from '../../src/ipam/converge-service.ts'
-import { convergeServiceBatch } from '../../src/ipam/converge-service-batch.ts'
 import type { Service } from '../../src/model/service/service.ts'
+import { convergeServiceBatch } from '../framework/builders/ipam/allocator-fixture.ts'
 import {
   applyAllocationToService,
   buildPool,

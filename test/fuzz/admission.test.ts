@@ -149,7 +149,7 @@ const api: KubeApi = {
 }
 const validity = { notBeforeMs: Date.now() - 60_000, notAfterMs: Date.now() + 3_600_000 }
 const identity = await createSelfSignedCertificate({ commonName: 'cert', dnsNames: ['localhost'] }, validity)
-const cluster = { api, namespace: NAMESPACE, log: createLog('none'), getImpactWarnings: () => [] }
+const cluster = { api, namespace: NAMESPACE, log: createLog('none') }
 const server = new WebhookServer({
   getRoute: (path) => createWebhookRoute(path, path === '/secret', cluster),
   identity,

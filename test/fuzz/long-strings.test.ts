@@ -2,10 +2,12 @@
 /**
  * Guards against ReDoS. Any client can send any string in any field, so validation time must be linear in its length.
  */
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { ADMISSION_RULES } from '../../src/admission/rules.ts'
 import { validateWithExistingObjects } from '../../src/admission/validate.ts'
+import { runToCompletion } from '../../src/lib/steps.ts'
 import { CRD_SCHEMAS } from '../../src/manifests/crd-schemas.generated.ts'
 import type { StructuralSchema } from '../../src/manifests/prune-and-default.ts'
 import { NAMESPACE } from '../framework/builders/model/kube-objects.ts'
@@ -78,7 +80,7 @@ for (const { resource } of ADMISSION_RULES) {
           spec: Object.assign({}, REQUIRED_FIELDS[kind], fields),
         }
         const startMs = readNormalizedCpuMs()
-        validateWithExistingObjects(object, [], { namespace: NAMESPACE })
+        runToCompletion(validateWithExistingObjects(object, [], { namespace: NAMESPACE }))
         const ms = readNormalizedCpuMs() - startMs
         assert.ok(ms < MAX_CPU_MS, `${ms} ms for ${JSON.stringify(setString(text.slice(0, 9)))}`)
       }

@@ -3,6 +3,7 @@
  * Tests which BGP passwords a new speaker gets while the BGP configuration has an error. A real controller copies the
  * passwords and saves the last valid configuration, and the speaker's configuration is built from these two.
  */
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Controller } from '../../src/controller/controller.ts'
@@ -12,6 +13,7 @@ import { serializeLastGoodConfig } from '../../src/daemon/last-good-config-codec
 import type { KubeRequest } from '../../src/kube/api.ts'
 import { buildObjectKey, type KubeObject } from '../../src/lib/kube-object.ts'
 import { createLog } from '../../src/lib/log.ts'
+import { runToCompletion } from '../../src/lib/steps.ts'
 import { asRecord } from '../../src/lib/unstructured.ts'
 import type { LastGoodConfig } from '../../src/model/config/merge-last-good.ts'
 import { BGP_PASSWORDS_SECRET_NAME, parseBgpPasswordsSecret } from '../../src/model/peer/bgp-passwords-secret.ts'
@@ -105,7 +107,7 @@ class Cluster {
       // The copier gets its turn while the new controller does not know the last valid configuration yet.
       load: () => this.#clock.advance(1000).then(() => this.#savedConfig),
       save: (config: LastGoodConfig) => {
-        this.#savedConfig = serializeLastGoodConfig(config)
+        this.#savedConfig = runToCompletion(serializeLastGoodConfig(config))
         copier.setLastGoodConfig(config)
       },
       reset: () => {},

@@ -2,11 +2,13 @@
 /**
  * Tests that hostile tenants and careless administrators cannot take addresses from other Services or leak passwords.
  */
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { ConfigStore } from '../../src/daemon/config-store.ts'
 import { serializeLastGoodConfig } from '../../src/daemon/last-good-config-codec.ts'
 import type { KubeObject } from '../../src/lib/kube-object.ts'
+import { runToCompletion } from '../../src/lib/steps.ts'
 import { AllocatorFixture } from '../framework/builders/ipam/allocator-fixture.ts'
 import {
   buildPool as buildIpamPool,
@@ -89,7 +91,7 @@ test('the last valid configuration and its errors never contain a BGP password, 
     const configuration = new ConfigStore(NAMESPACE)
     for (const each of [buildPoolObject('a', LOW), object]) configuration.apply({ type: 'applied', object: each })
     configuration.reload()
-    const text = serializeLastGoodConfig(configuration.lastGood)
+    const text = runToCompletion(serializeLastGoodConfig(configuration.lastGood))
     assert.match(text, new RegExp(`"name":"${object.metadata.name}"`))
     assert.doesNotMatch(text + JSON.stringify(configuration.problems), /hunter2/)
   }

@@ -6,6 +6,7 @@ import { buildLintWarning } from '../../diagnostics/lint/lint-context.ts'
 import { SERVICES } from '../../kube/api-resources.ts'
 import type { Problem } from '../../lib/config-problem.ts'
 import { getObjectKey, getObjectRefKey, type KubeObject } from '../../lib/kube-object.ts'
+import { runToCompletion } from '../../lib/steps.ts'
 import type { ManifestObjects } from '../../manifests/merge-objects.ts'
 import { COMPATIBILITY_MODES } from '../../model/service/compatibility.ts'
 import { parseService } from '../../model/service/service.ts'
@@ -91,7 +92,9 @@ function checkAddressLoss(
     const old = liveByKey.get(getObjectKey(updated))
     if (!old) return []
 
-    const losses = buildImpactWarnings({ old, updated }, { objects: objectsAfterApply, namespace, services })
+    const losses = runToCompletion(
+      buildImpactWarnings({ old, updated }, { objects: objectsAfterApply, namespace, services }),
+    )
     return losses.map((message) => files.locate(buildLintWarning(updated, { field: 'spec', code: 'inUse', message })))
   })
 }

@@ -4,8 +4,11 @@ import type { BgpSessionCount } from '../../cluster-state/bgp-session-index.ts'
 import type { ConfigObjectStatusCache } from '../../cluster-state/config-object-status-cache.ts'
 import type { StatusWriteQueue } from '../../daemon/status-write-queue.ts'
 import type { AllocationTable, PoolCounters } from '../../ipam/allocation-table.ts'
+import { runInBackground } from '../../lib/background-task.ts'
 import type { Clock, Timer } from '../../lib/clock.ts'
+import { runToCompletion } from '../../lib/steps.ts'
 import { toLosslessJsonInt64 } from '../../lib/stringify-int64.ts'
+import { TimeSlicer } from '../../lib/time-slicer.ts'
 import type { BGPPeerStatus, IPAddressPoolStatus } from '../../model/resources.generated.ts'
 
 /**
@@ -13,6 +16,8 @@ import type { BGPPeerStatus, IPAddressPoolStatus } from '../../model/resources.g
  * watchers.
  */
 const MIN_WRITE_INTERVAL_MS = 1000
+/** Number of statuses that are compared before yielding to the event loop. */
+const STATUSES_PER_STEP = 50
 
 /** The desired status fields of an IPAddressPool or BGPPeer. */
 export type DesiredPoolOrPeerStatus = Readonly<{
@@ -35,7 +40,10 @@ export type PoolAndPeerStatusWriterOptions = Readonly<{
  */
 export class PoolAndPeerStatusWriter {
   readonly #options: PoolAndPeerStatusWriterOptions
+  readonly #timeSlicer = new TimeSlicer()
   #timer: Timer | null = null
+  /** The latest pass over all statuses, which may be unfinished. */
+  #pass: Generator<void, void> | null = null
   #lastMs = Number.NEGATIVE_INFINITY
   #isClosed = false
 
@@ -49,30 +57,45 @@ export class PoolAndPeerStatusWriter {
 
     const { clock } = this.#options
     const delayMs = Math.max(0, this.#lastMs + MIN_WRITE_INTERVAL_MS - clock.monotonicMs())
-    this.#timer = clock.after(delayMs, () => this.#write())
+    this.#timer = clock.after(delayMs, () => this.#startPass())
   }
 
   /** Writes the pending counters immediately and stops. */
   close(): void {
-    this.#isClosed = true
-    if (!this.#timer) return
-    this.#timer.cancel()
-    this.#write()
+    if (this.#timer) this.#startPass()
+    if (this.#pass) runToCompletion(this.#pass)
+    this.drop()
   }
 
   /** Stops without writing the pending counters. */
   drop(): void {
     this.#isClosed = true
-    this.#timer?.cancel()
-    this.#timer = null
+    this.#cancel()
   }
 
-  #write(): void {
-    const { listDesired, statuses, writer, clock, namespace } = this.#options
+  #cancel(): void {
+    this.#timer?.cancel()
     this.#timer = null
-    this.#lastMs = clock.monotonicMs()
+    this.#pass?.return()
+  }
 
+  /** Starts a pass in place of the scheduled one. An unfinished pass ends, because its counters are older. */
+  #startPass(): void {
+    this.#cancel()
+    this.#lastMs = this.#options.clock.monotonicMs()
+
+    this.#pass = this.#write()
+    runInBackground('writing the counters', this.#timeSlicer.run(this.#pass))
+  }
+
+  *#write(): Generator<void, void> {
+    const { listDesired, statuses, writer, namespace } = this.#options
+
+    let count = 0
     for (const { kind, name, fields } of listDesired()) {
+      count++
+      if (count % STATUSES_PER_STEP === 0) yield
+
       // The cache holds statuses as JSON.parse returns them, with numbers. Only the write has the exact 64-bit values.
       const current = statuses.get(kind, name)
       const desired = mapIntegers(fields, Number)
@@ -127,23 +150,23 @@ export function* buildPeerStatuses(
 const MAX_EXACT_COUNT = 1_000_000_000n
 
 /**
- * Builds the statuses of all IPAddressPools. The count of retained addresses is included only for pools that retain
+ * Yields the statuses of all IPAddressPools. The count of retained addresses is included only for pools that retain
  * addresses or once did.
  */
-export function buildPoolStatuses(
+export function* buildPoolStatuses(
   table: AllocationTable,
   statuses: Pick<ConfigObjectStatusCache, 'get'>,
-): readonly DesiredPoolOrPeerStatus[] {
-  return table.getCounters().map((counters) => {
-    const status = buildPoolStatus(counters)
-    const { kind, name, fields } = status
+): Generator<DesiredPoolOrPeerStatus> {
+  for (const counters of table.getCounters()) {
+    const { kind, name, fields } = buildPoolStatus(counters)
+    const pool = table.pool(name)
+    // A reload may have removed the pool while the caller paused.
+    if (!pool) continue
 
     const hasRetainedField = statuses.get(kind, name)?.['retained' satisfies keyof IPAddressPoolStatus] !== undefined
-    if (!table.pool(name)?.retainMs && !hasRetainedField) return status
-
     const retained = table.getUsage(name, 'ipv4').retained + table.getUsage(name, 'ipv6').retained
-    return { kind, name, fields: { ...fields, retained: String(retained) } }
-  })
+    yield { kind, name, fields: pool.retainMs || hasRetainedField ? { ...fields, retained: String(retained) } : fields }
+  }
 }
 
 /**

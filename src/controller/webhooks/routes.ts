@@ -15,7 +15,7 @@ import type {
 import type { KubeApi } from '../../kube/api.ts'
 import { IP_ADDRESS_POOLS, SERVICES } from '../../kube/api-resources.ts'
 import type { WebhookRoute } from '../../kube/webhook-server.ts'
-import type { ScheduleTaskFn } from '../../lib/fair-scheduler.ts'
+import { type ScheduleTaskFn, scheduleSteps } from '../../lib/fair-scheduler.ts'
 import { type KubeObject, RESERVATION_KIND } from '../../lib/kube-object.ts'
 import type { Log } from '../../lib/log.ts'
 import { validateAgainstCrdSchema } from '../../manifests/validate-against-crd.ts'
@@ -27,13 +27,19 @@ import {
 import { findUnknownAnnotations } from '../../model/service/service-annotations.ts'
 import { WEBHOOK_PROBE_OBJECT_NAME } from './ca-injection.ts'
 
-type WebhookRouteDeps = Readonly<{
+/** What the handlers need from the controller. The generators yield wherever they may be interrupted. */
+export type WebhookRouteDeps = Readonly<{
   api: KubeApi
+  /** The namespace in which MetalLB is installed. */
   namespace: string
   log: Log
-  getImpactWarnings(change: ConfigObjectChange): readonly string[]
-  getLintWarnings?: (object: KubeObject) => readonly string[]
+  /** Returns warnings about what running Services would lose through a change. */
+  getImpactWarnings?: (change: ConfigObjectChange) => Generator<void, readonly string[]>
+  /** Returns admission warnings about an object that is valid but probably a mistake. */
+  getLintWarnings?: (object: KubeObject) => Generator<void, readonly string[]>
+  /** Returns the admission decision for an AddressReservation. */
   validateReservation?: (object: KubeObject) => AdmissionDecision
+  /** Returns the addresses and networks that no pool should contain. */
   getExcludedAddresses?: () => Promise<InfrastructureAddresses>
 }>
 
@@ -73,8 +79,8 @@ export function createWebhookRoute(path: string, isSecretPath: boolean, context:
     const allWarnings = [...warnings]
     if (!denial) {
       const overlaps = await listOverlapWarnings(request, context, compute)
-      const impacts = await compute(() => listImpactWarnings(request, context))
-      const lints = await compute(() => listLintWarnings(request, context))
+      const impacts = await scheduleSteps(compute, listImpactWarnings(request, context))
+      const lints = await scheduleSteps(compute, listLintWarnings(request, context))
       allWarnings.push(...overlaps, ...lints, ...impacts)
     }
 
@@ -113,25 +119,31 @@ async function listOverlapWarnings(
 }
 
 /** Returns warnings about probable mistakes in an object that is created or whose spec changes. */
-function listLintWarnings({ object, oldObject }: AdmissionRequest, context: WebhookRouteDeps): readonly string[] {
+function* listLintWarnings(
+  { object, oldObject }: AdmissionRequest,
+  { getLintWarnings }: WebhookRouteDeps,
+): Generator<void, readonly string[]> {
   if (!object || isDeepStrictEqual(object.spec, oldObject?.spec ?? null)) return []
 
   const structure = validateAgainstCrdSchema(object)
-  if (!structure.ok) return []
-  return context.getLintWarnings?.(structure.object) ?? []
+  if (!structure.ok || !getLintWarnings) return []
+  return yield* getLintWarnings(structure.object)
 }
 
 /** Returns warnings about what Services would lose if an existing object is deleted or its spec changes. */
-function listImpactWarnings({ object, oldObject }: AdmissionRequest, context: WebhookRouteDeps): readonly string[] {
+function* listImpactWarnings(
+  { object, oldObject }: AdmissionRequest,
+  { getImpactWarnings }: WebhookRouteDeps,
+): Generator<void, readonly string[]> {
   const old = oldObject && validateAgainstCrdSchema(oldObject)
   const updated = object && validateAgainstCrdSchema(object)
 
   // A creation has no old object, and a deletion has no updated one. The impact of an invalid object is not computed.
-  if (!old?.ok) return []
+  if (!old?.ok || !getImpactWarnings) return []
   if (updated && !updated.ok) return []
   if (isDeepStrictEqual(object?.spec, oldObject?.spec ?? {})) return []
 
-  return context.getImpactWarnings({ old: old.object, updated: updated?.object ?? null })
+  return yield* getImpactWarnings({ old: old.object, updated: updated?.object ?? null })
 }
 
 /** Converts BGPPeers between v1beta1 and v1beta2. */

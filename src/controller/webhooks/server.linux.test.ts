@@ -42,7 +42,7 @@ function buildOptions(readiness: ReadinessChecks, port = 0): WebhooksOptions {
     port,
     tls: { minVersion: 'TLSv1.2' },
   } as const
-  return { ...common, ...serverOptions, certificate: { directory }, readiness, getImpactWarnings: () => [] }
+  return { ...common, ...serverOptions, certificate: { directory }, readiness }
 }
 
 async function fetchSerialNumber(port: number): Promise<string> {

@@ -2,57 +2,40 @@
 /** Runs the admission and conversion webhooks of one replica: the HTTPS server, its certificate and its readiness. */
 
 import { X509Certificate } from 'node:crypto'
-import type { ConfigObjectChange } from '../../admission/impact-warnings.ts'
-import type { InfrastructureAddresses } from '../../diagnostics/lint/pool-overlaps.ts'
-import type { AdmissionDecision } from '../../kube/admission-review.ts'
-import type { KubeApi } from '../../kube/api.ts'
 import { WebhookServer } from '../../kube/webhook-server.ts'
 import { runInBackground } from '../../lib/background-task.ts'
 import type { Clock } from '../../lib/clock.ts'
-import type { KubeObject } from '../../lib/kube-object.ts'
-import type { Log } from '../../lib/log.ts'
 import { limitAcceptRate } from '../../os/accept-rate-limit.ts'
 import type { ReadinessChecks } from '../../server/readiness.ts'
 import { watchCertificateDirectory } from '../../server/serving-certificate.ts'
 import type { TlsSettings } from '../../server/tls-settings.ts'
 import { CertRotator } from './cert-rotator.ts'
 import type { ServingCertificate } from './certificate-secret.ts'
-import { createWebhookRoute } from './routes.ts'
+import { createWebhookRoute, type WebhookRouteDeps } from './routes.ts'
 
 /** Port of the webhook server, to which the webhook Service in the manifests forwards. */
 export const WEBHOOK_PORT = 9443
 const READINESS_CONDITION = 'webhooks'
 
-export type WebhooksOptions = Readonly<{
-  api: KubeApi
-  log: Log
-  clock: Clock
-  /** Returns a random number in [0, 1), used for jitter. */
-  random(): number
-  /** The namespace in which MetalLB is installed. */
-  namespace: string
-  /**
-   * Source of the serving certificate: either a self-managed one in a Secret (--webhook-secret) for the webhook Service
-   * (--cert-service-name), or an external one in a directory (--disable-cert-rotation, --cert-dir), whose owner also
-   * injects its CA.
-   */
-  certificate: Readonly<{ secretName: string; serviceName: string }> | Readonly<{ directory: string }>
-  tls: TlsSettings
-  /** Port to listen on; 0 selects any free port. */
-  port: number
-  /** Address to listen on; defaults to all addresses. */
-  host?: string
-  /** The readiness check to which the condition `webhooks` is added. */
-  readiness: ReadinessChecks
-  /** Returns warnings about what running Services would lose through a change. */
-  getImpactWarnings: (change: ConfigObjectChange) => readonly string[]
-  /** Returns admission warnings about an object that is valid but probably a mistake. */
-  getLintWarnings?: (object: KubeObject) => readonly string[]
-  /** Returns the admission decision for an AddressReservation. */
-  validateReservation?: (object: KubeObject) => AdmissionDecision
-  /** Returns the addresses and networks that no pool should contain. */
-  getExcludedAddresses?: () => Promise<InfrastructureAddresses>
-}>
+export type WebhooksOptions = WebhookRouteDeps &
+  Readonly<{
+    clock: Clock
+    /** Returns a random number in [0, 1), used for jitter. */
+    random(): number
+    /**
+     * Source of the serving certificate: either a self-managed one in a Secret (--webhook-secret) for the webhook Service
+     * (--cert-service-name), or an external one in a directory (--disable-cert-rotation, --cert-dir), whose owner also
+     * injects its CA.
+     */
+    certificate: Readonly<{ secretName: string; serviceName: string }> | Readonly<{ directory: string }>
+    tls: TlsSettings
+    /** Port to listen on; 0 selects any free port. */
+    port: number
+    /** Address to listen on; defaults to all addresses. */
+    host?: string
+    /** The readiness check to which the condition `webhooks` is added. */
+    readiness: ReadinessChecks
+  }>
 
 export interface RunningWebhookServer {
   readonly port: number

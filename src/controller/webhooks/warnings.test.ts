@@ -32,7 +32,6 @@ function createRoute(objects: readonly KubeObject[], requests: string[] = [], lo
     api,
     namespace: NAMESPACE,
     log,
-    getImpactWarnings: () => [],
   })
   assert.ok(route.review === 'admission')
   return route

@@ -60,13 +60,17 @@ const MAX_COMPARED = 50
 /** Yields a warning for each advertisement that is a restricted version of another one for the same pool. */
 export function* lintIneffectiveRestrictions(context: Pick<LintContext, 'draft' | 'objects'>): Generator<Problem> {
   const { l2, bgp, model } = context.draft
-  for (const [kind, parsed] of [['L2Advertisement', l2] as const, ['BGPAdvertisement', bgp] as const]) {
+  for (const [kind, parsed, byPool] of [
+    ['L2Advertisement', l2, model.l2ByPool] as const,
+    ['BGPAdvertisement', bgp, model.bgpByPool] as const,
+  ]) {
     const objects = new Map(listMetallbObjects(context, kind).map((object) => [object.metadata.name, object]))
     const all = parsed.flatMap(({ advertisement: { name, nodes }, pools }) => {
       const object = objects.get(name)
       // The rules for node selectors report an advertisement that selects no Node.
       const selectsNoNode = nodes.size === 0 && model.nodes.size > 0
-      if (!object || selectsNoNode) return []
+      const sharesPool = pools.some((pool) => byPool.get(pool.name)?.length !== 1)
+      if (!object || selectsNoNode || !sharesPool) return []
 
       return { object, spec: v.parse(AdvertisementSpec, object.spec), nodes, pools: new Set(getNames(pools)) }
     })

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Checks that ten times the objects cause about ten times the reads, and not a hundred times. */
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import {
@@ -16,6 +17,7 @@ import { ReadCounter } from '../../../test/framework/builders/model/read-counter
 import { buildLintWarnings } from '../../admission/lint-warnings.ts'
 import { compareStrings } from '../../lib/compare.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
+import { runToCompletion } from '../../lib/steps.ts'
 import { loadConfig } from './load-config.ts'
 
 type Shape = (index: number) => readonly KubeObject[]
@@ -82,7 +84,7 @@ const JOBS: Readonly<{ unit: string; run(objects: readonly KubeObject[]): unknow
   { unit: 'loadConfig', run: (objects) => loadConfig(objects, { namespace: NAMESPACE }) },
   {
     unit: 'buildLintWarnings',
-    run: (objects) => buildLintWarnings(NEW_POOL, { objects, namespace: NAMESPACE, nodeNetworks: [] }),
+    run: (objects) => runToCompletion(buildLintWarnings(NEW_POOL, { objects, namespace: NAMESPACE, nodeNetworks: [] })),
   },
 ]
 

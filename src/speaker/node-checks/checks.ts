@@ -268,7 +268,7 @@ function findBgpSessionConflict({ bgpConflicts }: NodeCheckInput): NodeCheckFail
  * `noCarrier` instead.
  */
 function checkUnusableInterfaces({ node, model, links, unusable = [] }: NodeCheckInput): NodeCheckFailure | null {
-  if (!model) return null
+  if (!model || unusable.length === 0) return null
 
   // An advertisement is blocked for ARP or for NDP if none of its interfaces works for that protocol.
   const blocked: { ad: string; cause: UnusableInterface }[] = []
@@ -340,6 +340,8 @@ function checkInterfacesExist({ node, model, links }: NodeCheckInput): NodeCheck
 
 /** Checks for pools none of whose Layer 2 interfaces has a carrier. */
 function checkCarrier(input: NodeCheckInput): NodeCheckFailure | null {
+  if (input.links.every(({ carrier }) => carrier)) return null
+
   const poolLinks = (input.model?.pools ?? []).map((pool) => ({ pool, localLinks: listPoolLinks(pool, input) }))
   const disconnected = poolLinks.filter(
     ({ localLinks }) => localLinks.length > 0 && !localLinks.some(({ carrier }) => carrier),

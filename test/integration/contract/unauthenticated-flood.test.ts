@@ -35,7 +35,7 @@ const api: KubeApi = {
   close() {},
 }
 const period = { notBeforeMs: Date.now() - 60_000, notAfterMs: Date.now() + 3_600_000 }
-const cluster = { api, namespace: NAMESPACE, log: createLog('none'), getImpactWarnings: () => [] }
+const cluster = { api, namespace: NAMESPACE, log: createLog('none') }
 const server = new WebhookServer({
   getRoute: (path) => createWebhookRoute(path, path === PATH, cluster),
   identity: await createSelfSignedCertificate({ commonName: 'cert', dnsNames: ['localhost'] }, period),

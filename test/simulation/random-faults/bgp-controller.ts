@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Runs the parts of the controller on which a speaker's BGP configuration depends. */
+
 import { BgpPasswordCopier } from '../../../src/controller/secrets/bgp-password-copier.ts'
 import { ConfigStore } from '../../../src/daemon/config-store.ts'
 import { serializeLastGoodConfig } from '../../../src/daemon/last-good-config-codec.ts'
@@ -7,6 +8,7 @@ import { SECRETS } from '../../../src/kube/api-resources.ts'
 import type { Clock } from '../../../src/lib/clock.ts'
 import type { ObjectWatchEvent } from '../../../src/lib/kube-object.ts'
 import { createLog } from '../../../src/lib/log.ts'
+import { runToCompletion } from '../../../src/lib/steps.ts'
 import { getNestedField, getNestedString } from '../../../src/lib/unstructured.ts'
 import { BGP_PASSWORDS_SECRET_NAME } from '../../../src/model/peer/bgp-passwords-secret.ts'
 import { buildCoreObject, NAMESPACE } from '../../framework/builders/model/kube-objects.ts'
@@ -59,7 +61,7 @@ export class SimController {
 
   #saveLastGoodConfig(store: ConfigStore): void {
     if (store.needsReload) store.reload()
-    this.lastGoodConfig = serializeLastGoodConfig(store.lastGood)
+    this.lastGoodConfig = runToCompletion(serializeLastGoodConfig(store.lastGood))
     this.#copier?.setLastGoodConfig(store.lastGood)
   }
 

@@ -44,8 +44,8 @@ export type DataPathProberOptions = Readonly<{
 /** Delay between planning a Service and updating its targets, so that a failover completes first. */
 const SYNC_DELAY_MS = 2000
 /** Targets are updated in small batches, because each Service needs the plan of another node. */
-export const SERVICES_PER_BATCH = 32
-const BATCH_INTERVAL_MS = 20
+export const SERVICES_PER_BATCH = 8
+const BATCH_INTERVAL_MS = 5
 /** Long enough to confirm a new failure. */
 export const ON_DEMAND_DATA_PATH_TIMEOUT_MS = 12_000
 

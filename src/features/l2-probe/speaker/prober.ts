@@ -64,7 +64,7 @@ type MissingReply = Readonly<{ result: L2ProbeOutcome; silentOwnerFailure: L2Pro
 /** Delay between planning a Service and its first probe, so that a failover completes first. */
 const FIRST_PROBE_DELAY_MS = 2000
 /** Number of Services whose prober node is elected before yielding to the event loop. */
-const SERVICES_PER_TICK = 32
+const SERVICES_PER_TICK = 8
 /** Debounce delay for probe reports, so that failures found together share one API write. */
 const REPORT_DEBOUNCE_MS = 500
 const PROGRESS_INTERVAL_MS = 60_000

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+
 import assert from 'node:assert/strict'
 import type { AllocationTable } from '../../../../src/ipam/allocation-table.ts'
 import { Allocator, type AllocatorServiceEntry } from '../../../../src/ipam/allocator.ts'
@@ -7,6 +8,7 @@ import {
   type ConvergeResult,
   copyServiceWithAddresses,
 } from '../../../../src/ipam/converge-service.ts'
+import { convergeServiceBatchIncrementally } from '../../../../src/ipam/converge-service-batch.ts'
 import type { ExcludedAddresses } from '../../../../src/ipam/infrastructure-addresses.ts'
 import type { ReservationStatus } from '../../../../src/ipam/reservation-tracker.ts'
 import type { ServiceEvent } from '../../../../src/ipam/validate-existing-addresses.ts'
@@ -114,5 +116,15 @@ export class AllocatorFixture {
       if (decision) this.results.set(decision.service.key, decision.result)
       this.events.push(...(decision?.newEvents ?? []))
     }
+  }
+}
+
+/** Reconciles the IP addresses of a batch of Services, and yields each Service with its result in processing order. */
+export function* convergeServiceBatch(
+  table: AllocationTable,
+  services: Iterable<Service>,
+): Generator<[Service, ConvergeResult]> {
+  for (const step of convergeServiceBatchIncrementally(table, services)) {
+    if (step) yield step
   }
 }
