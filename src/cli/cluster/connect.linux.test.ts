@@ -32,6 +32,8 @@ type Setup = Readonly<{
   options?: ConnectionOptions
   env?: NodeJS.ProcessEnv
   isPlainHttp?: boolean
+  /** The key exchange groups that the server accepts. */
+  ecdhCurve?: string
 }>
 
 const GET: KubeRequest = { method: 'GET', path: '/api/v1/nodes' }
@@ -50,7 +52,12 @@ async function setUp(t: TestContext, { respond = (response) => response.end('{}'
   const requests: IncomingMessage[] = []
   const server = setup.isPlainHttp
     ? createHttpServer()
-    : createServer({ ...SERVER_TLS, requestCert: true, rejectUnauthorized: false })
+    : createServer({
+        ...SERVER_TLS,
+        ecdhCurve: setup.ecdhCurve ?? 'auto',
+        requestCert: true,
+        rejectUnauthorized: false,
+      })
   server.on('request', (request: IncomingMessage, response: ServerResponse) => {
     requests.push(request)
     respond(response, request)
@@ -79,6 +86,39 @@ test('the client trusts the CA without a user, decompresses responses and reuses
   })
   assert.deepEqual([await api.request(GET), await api.request(GET)], [{ a: 1 }, { a: 1 }])
   assert.equal(requests[0]?.socket, requests[1]?.socket)
+})
+
+for (const ecdhCurve of ['X25519MLKEM768', 'X25519', 'P-256', 'P-384', 'P-521']) {
+  test(`the client connects to a server that accepts only the key exchange group ${ecdhCurve}`, async (t) => {
+    const { api } = await setUp(t, { ecdhCurve })
+    assert.deepEqual(await api.request(GET), {})
+  })
+}
+
+const CONCURRENT_REQUESTS = 40
+
+test('the client reuses connections for concurrent requests if the server answers at once', async (t) => {
+  const { api, requests } = await setUp(t)
+
+  await Promise.all(Array.from({ length: CONCURRENT_REQUESTS }, () => api.request(GET)))
+
+  const connections = new Set(requests.map(({ socket }) => socket))
+  assert.ok(connections.size < CONCURRENT_REQUESTS, `${connections.size} connections`)
+})
+
+test('the client sends all concurrent requests before a slow server has answered any', async (t) => {
+  const waiting: ServerResponse[] = []
+  const respond = (response: ServerResponse) => {
+    waiting.push(response)
+    if (waiting.length < CONCURRENT_REQUESTS) return
+
+    for (const held of waiting) held.end('{}')
+  }
+  const { api } = await setUp(t, { respond })
+
+  const responses = await Promise.all(Array.from({ length: CONCURRENT_REQUESTS }, () => api.request(GET)))
+
+  assert.equal(responses.length, CONCURRENT_REQUESTS)
 })
 
 test('the client repeats a GET that a reused connection has lost', async (t) => {
