@@ -3,11 +3,12 @@
 
 import { isDeepStrictEqual } from 'node:util'
 import { buildServiceRow } from '../../cluster-state/responses/service-status-rows.ts'
+import { buildSnapshot } from '../../cluster-state/responses/status-and-doctor-responses.ts'
 import {
+  type ClusterOverview,
   type DiagnosticInput,
   findUnreadableReason,
   type ServiceStatusRow,
-  type StatusResponse,
 } from '../../diagnostics/status-response.ts'
 import { parseServiceStatus } from '../../ipam/service-status.ts'
 import { BGP_SESSION_STATES, IP_ADDRESS_POOLS, NODES, SERVICES } from '../../kube/api-resources.ts'
@@ -47,7 +48,8 @@ type Listing = Readonly<{ items: readonly unknown[]; names: readonly string[]; r
 /** `objectExists` is true if the named pool or peer exists in the cluster, even if the listing has no row for it. */
 type Result = Readonly<{ listing: Listing; warnings: readonly string[]; status: number; objectExists?: boolean }>
 
-type StatusReading = ClusterReading & Readonly<{ status: StatusResponse }>
+type RowBuilder = (reading: ClusterReading) => Promise<ClusterOverview>
+type StatusReading = ClusterReading & Readonly<{ status: ClusterOverview }>
 
 /** The resource names that `-o name` prints, as kubectl does. */
 const RESOURCE_NAMES = {
@@ -77,7 +79,7 @@ export async function runGet(context: CommandContext, args: readonly string[], o
 
   const cluster = await context.connect()
   const query = resolveQuery(target, options.allNamespaces ? '' : cluster.objectNamespace)
-  const { listing, warnings, status, objectExists } = await readListing(cluster, clock, query)
+  const { listing, warnings, status, objectExists } = await readListing(cluster, clock, query, options)
   for (const warning of warnings) io.warn(`Warning: ${warning}`)
 
   const isNamedObjectMissing = query.name !== '' && listing.items.length === 0
@@ -153,10 +155,16 @@ function resolveQuery({ kind, name }: Readonly<{ kind: Kind; name: string }>, na
  * Reads the cluster and selects the rows for a query. A user who may not read the whole cluster can still list
  * Services, with fewer details. For any other kind, such a user gets the Forbidden error.
  */
-async function readListing(cluster: Cluster, clock: Clock, query: Query): Promise<Result> {
+async function readListing(cluster: Cluster, clock: Clock, query: Query, { output }: GetOptions): Promise<Result> {
+  // The doctor checks change nothing in a row but the reason of a Service, which they replace with its root cause.
+  const showsReason = query.kind === 'service' && output !== 'table' && output !== 'name'
+  const buildRows: RowBuilder = showsReason
+    ? buildClusterStatus
+    : async ({ sources }) => (await buildSnapshot(sources)).overview
+
   let reading: StatusReading
   try {
-    reading = await readStatus(cluster, clock, query)
+    reading = await readStatus(cluster, clock, query, buildRows)
   } catch (error) {
     if (!isForbidden(error)) throw error
     if (query.kind !== 'service') {
@@ -189,26 +197,30 @@ async function readListing(cluster: Cluster, clock: Clock, query: Query): Promis
 }
 
 /** Reads the status. A query for the Services of one namespace reads no others, unless its rows depend on them. */
-async function readStatus(cluster: Cluster, clock: Clock, query: Query): Promise<StatusReading> {
+async function readStatus(cluster: Cluster, clock: Clock, query: Query, buildRows: RowBuilder): Promise<StatusReading> {
   if (query.kind === 'service' && query.namespace !== '') {
     const reading = await readCluster(cluster, clock, { selection: query })
-    const status = await buildClusterStatus(reading)
-    if (!(await dependsOnOtherServices(status.services, reading))) return { ...reading, status }
+    const status = await buildRows(reading)
+    if (!(await dependsOnOtherServices(status.services, reading, buildRows))) return { ...reading, status }
   }
 
   const reading = await readCluster(cluster, clock)
-  return { ...reading, status: await buildClusterStatus(reading) }
+  return { ...reading, status: await buildRows(reading) }
 }
 
 /** Reports whether the rows of the selected Services might be different if the other Services had been read too. */
-async function dependsOnOtherServices(rows: readonly ServiceStatusRow[], reading: ClusterReading): Promise<boolean> {
+async function dependsOnOtherServices(
+  rows: readonly ServiceStatusRow[],
+  reading: ClusterReading,
+  buildRows: RowBuilder,
+): Promise<boolean> {
   // The probes of other Services decide whether a failed probe is blamed on the Service or on its node.
   if (rows.some(({ state }) => state === 'Unreachable')) return true
   if (!rows.some(({ announcers }) => announcers?.some(({ protocol }) => protocol === 'bgp'))) return false
 
   // With many Services, the ServiceBGPStatus objects are only a sample. The number of Services is unknown here, so
   // check whether sampling would change the rows.
-  const sampled = await buildClusterStatus({ ...reading, sources: { ...reading.sources, isBgpSampled: true } })
+  const sampled = await buildRows({ ...reading, sources: { ...reading.sources, isBgpSampled: true } })
   return !isDeepStrictEqual(sampled.services, rows)
 }
 

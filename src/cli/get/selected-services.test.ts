@@ -79,6 +79,15 @@ const CASES = [
 ]
 
 for (const { name, arrange, state, readsAll } of CASES) {
+  test(`the table of get svc/web shows the state of a Service that is ${name}`, async () => {
+    const context = createLargeCluster()
+    arrange(context)
+
+    await context.run(() => runGet(context, ['svc/web'], { output: 'table' }))
+
+    assert.match(context.stdout, new RegExp(`^web .* ${state}$`, 'm'))
+  })
+
   for (const argument of ['svc/web', 'svc']) {
     test(`get ${argument} reads ${readsAll ? 'all' : 'no other'} Services for one that is ${name}`, async () => {
       const context = createLargeCluster()

@@ -66,8 +66,17 @@ export async function buildDoctorResponse(
   return { version: VERSION, findings, checks, remarks: [...formatServiceNotes(overview.services), ...remarks] }
 }
 
-/** Builds the snapshot of the cluster, lets the features extend it, and runs all doctor checks on it. */
+/** Builds the snapshot of the cluster, and runs all doctor checks on it. */
 async function collectFindings(sources: StatusSources) {
+  const snapshot = await buildSnapshot(sources)
+  return { ...snapshot, ...runDoctorChecks(snapshot, listDoctorChecks(DIAGNOSTICS_FEATURES)) }
+}
+
+/**
+ * Builds the input of the doctor checks, and lets the features extend it. Its overview has the final state of each
+ * Service, but no root cause.
+ */
+export async function buildSnapshot(sources: StatusSources): Promise<FullSnapshot> {
   const { view, cluster, nowMs } = sources
   const addressConflicts = await findAddressConflicts(view)
   const baseOverview = buildOverview(sources)
@@ -101,10 +110,7 @@ async function collectFindings(sources: StatusSources) {
   // path probe discounts a refused connection that a NetworkPolicy may have caused.
   const { backends } = snapshot
   const services = snapshot.overview.services.map((row) => addBackendFindings(row, backends, view))
-  snapshot = { ...snapshot, overview: { ...snapshot.overview, services } }
-
-  const { findings, checks } = runDoctorChecks(snapshot, listDoctorChecks(DIAGNOSTICS_FEATURES))
-  return { overview: snapshot.overview, backends, findings, checks }
+  return { ...snapshot, overview: { ...snapshot.overview, services } }
 }
 
 function buildLintContext({ view, cluster }: StatusSources): FullSnapshot['lintContext'] {

@@ -69,8 +69,7 @@ export const CLUSTER_ROWS: readonly Row[] = [
     run: ['get svc/svc-0', ['sharedAddress', 5000]],
     baseline: ['get svc/svc-0', ['sharedAddress', 5]],
   }),
-  // Any node, speaker or pool can change the state of a Service, so the command must read them all.
-  defineRatioRow('get svc/NAME with 5,000 Services, 500 nodes and 200 pools, against 5, 3 and 1', null, {
+  defineRatioRow('get svc/NAME with 5,000 Services, 500 nodes and 200 pools, against 5, 3 and 1', 1.5, {
     run: ['get svc/svc-0', LARGE],
     baseline: ['get svc/svc-0', ['usual', 5]],
   }),
@@ -83,7 +82,7 @@ export const CLUSTER_ROWS: readonly Row[] = [
   ),
 ]
 
-function defineRatioRow(name: string, bound: number | null, { run, baseline }: Record<'run' | 'baseline', Run>): Row {
+function defineRatioRow(name: string, bound: number, { run, baseline }: Record<'run' | 'baseline', Run>): Row {
   const measure = async (launcher: string) => {
     // The two commands alternate, so that a change in the machine's speed affects both.
     const times: number[] = []
