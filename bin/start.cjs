@@ -10,6 +10,7 @@ const { setFlagsFromString } = require('node:v8')
 const { Script } = require('node:vm')
 
 const CLI_BUNDLE = './cli/main.cjs'
+const STATUS_BUNDLE = './cli/status.cjs'
 
 /** Runs a CommonJS bundle and returns its exports. Both paths are relative to this directory. */
 function loadBundle(path, cacheName) {
@@ -32,7 +33,21 @@ function loadBundle(path, cacheName) {
 // V8 also rejects cached code that was compiled with other flags. The heap is already sized, so these can be reset.
 setFlagsFromString('--min-semi-space-size=0 --max-semi-space-size=0')
 
-// The start time of these commands is bounded, so they skip the daemons' bundle.
-const TIMED_COMMANDS = ['check', 'simulate', 'status', 'get', 'explain', 'doctor']
-if (TIMED_COMMANDS.includes(process.argv[2])) void loadBundle(CLI_BUNDLE, 'cli.cache').runCli(process.argv)
+/** Runs the CLI without the daemons' bundle. */
+function startCli(path, cacheName) {
+  // An explicit exit skips freeing the heap. All output has been written by then.
+  process.once('beforeExit', () => process.exit())
+  void loadBundle(path, cacheName).runCli(process.argv)
+}
+
+// The start time of these commands is bounded, so they load as little as possible.
+const STATUS_COMMANDS = ['status', 'get']
+const TIMED_COMMANDS = [...STATUS_COMMANDS, 'check', 'simulate', 'explain', 'doctor']
+
+// The images lack the bundle of `status`, and tools/install-plugin leaves out the daemons' bundle.
+const hasBundle = (path) => existsSync(join(__dirname, path))
+const command = process.argv[2]
+
+if (STATUS_COMMANDS.includes(command) && hasBundle(STATUS_BUNDLE)) startCli(STATUS_BUNDLE, 'status.cache')
+else if (TIMED_COMMANDS.includes(command) || !hasBundle('metallb.cjs')) startCli(CLI_BUNDLE, 'cli.cache')
 else loadBundle('metallb.cjs', 'metallb.cache')

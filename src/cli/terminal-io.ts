@@ -23,7 +23,9 @@ export type TerminalIo = CommandIo &
   }>
 
 /** Creates the terminal of a command. Progress is animated only on an interactive terminal without NO_COLOR. */
-export function createTerminalIo({ stdin, stdout, stderr, env }: Streams): TerminalIo {
+export function createTerminalIo(streams: Streams): TerminalIo {
+  // Node opens stdin on first access, and most commands never read it.
+  const { stdout, stderr, env } = streams
   const allowsStyles = !env['NO_COLOR'] && env['TERM'] !== 'dumb'
   const isAnimated = stderr.isTTY && allowsStyles && env['CI'] === undefined
   const hasColor = stdout.isTTY === true && allowsStyles
@@ -62,9 +64,9 @@ export function createTerminalIo({ stdin, stdout, stderr, env }: Streams): Termi
     },
     async confirm(text) {
       stopProgress()
-      if (!stdin.isTTY) return null
+      if (!streams.stdin.isTTY) return null
 
-      const answer = await ask(`${toOneLine(text)} [y/N] `, { stdin, stderr })
+      const answer = await ask(`${toOneLine(text)} [y/N] `, streams)
       return /^y(es)?$/i.test(answer)
     },
     stopProgress,

@@ -32,6 +32,7 @@ test('dist/ contains the launcher, the bundle with its code cache and source map
     'packages.json',
     'page.html',
     'start.cjs',
+    'status.cache',
     'third-party-licenses.txt',
   ])
 })
@@ -40,31 +41,54 @@ test('the bundle prints the version from package.json and the commit', () => {
   assert.equal(execFileSync(LAUNCHER_PATH, ['--version'], { encoding: 'utf8' }), `${CURRENT_BUILD}\n`)
 })
 
+/** Runs `COMMAND --help`, and returns for each bundle that it loads whether V8 has accepted a code cache. */
+function listCacheResults(launcher: string, command: string): readonly string[] | null {
+  const probe = join(scratch, 'refused.cjs')
+  writeFileSync(
+    probe,
+    `const vm = require('node:vm')
+    vm.Script = class extends vm.Script {
+      constructor(source, options) {
+        super(source, options)
+        console.log(this.cachedDataRejected === false ? 'accepted' : 'refused', options.filename)
+      }
+    }`,
+  )
+
+  const env = { ...process.env, NODE_OPTIONS: `--require=${probe}` }
+  const output = execFileSync(launcher, [command, '--help'], { env, encoding: 'utf8' })
+  return output.match(/^(accepted|refused) .*/gm)
+}
+
 const CACHED_BUNDLES = [
-  { command: 'drain', count: 2 },
-  { command: 'status', count: 1 },
-  { command: 'check', count: 1 },
-  { command: 'speaker', count: 1 },
+  { command: 'drain', bundles: ['metallb.cjs', './cli/main.cjs'] },
+  { command: 'status', bundles: ['./cli/status.cjs'] },
+  { command: 'check', bundles: ['./cli/main.cjs'] },
+  { command: 'speaker', bundles: ['metallb.cjs'] },
 ]
-for (const { command, count } of CACHED_BUNDLES) {
+for (const { command, bundles } of CACHED_BUNDLES) {
   test(`V8 accepts the code cache for ${command} with the launcher's flags`, () => {
-    const probe = join(scratch, 'refused.cjs')
-    writeFileSync(
-      probe,
-      `const vm = require('node:vm')
-      vm.Script = class extends vm.Script {
-        constructor(...options) {
-          super(...options)
-          console.log('refused', this.cachedDataRejected)
-        }
-      }`,
-    )
-    const env = { ...process.env, NODE_OPTIONS: `--require=${probe}` }
-    const output = execFileSync(LAUNCHER_PATH, [command, '--help'], { env, encoding: 'utf8' })
-    assert.deepEqual(
-      output.match(/^refused .*/gm),
-      Array.from({ length: count }, () => 'refused false'),
-    )
+    const expected = bundles.map((bundle) => `accepted ${bundle}`)
+    assert.deepEqual(listCacheResults(LAUNCHER_PATH, command), expected)
+  })
+}
+
+test('the plugin that tools/install-plugin installs takes its name from its link, and uses the code caches', () => {
+  const plugin = join(scratch, 'plugin')
+  const link = join(scratch, 'kubectl-metallb')
+  const platform = process.arch === 'x64' ? 'linux-amd64' : 'linux-arm64'
+  execFileSync('sh', ['deploy/image/pack-plugin', platform, plugin], { cwd: ROOT })
+  symlinkSync(join(plugin, 'launcher'), link)
+
+  assert.match(execFileSync(link, ['--help'], { encoding: 'utf8' }), /^Usage: kubectl metallb /)
+  assert.deepEqual(listCacheResults(link, 'get'), ['accepted ./cli/status.cjs'])
+  assert.deepEqual(listCacheResults(link, 'drain'), ['accepted ./cli/main.cjs'])
+})
+
+for (const option of ['--use-system-ca', '--use-bundled-ca', '--use-openssl-ca']) {
+  test(`the launcher starts the CLI with NODE_OPTIONS=${option}`, () => {
+    const env = { ...process.env, NODE_OPTIONS: option }
+    assert.equal(execFileSync(LAUNCHER_PATH, ['--version'], { env, encoding: 'utf8' }), `${CURRENT_BUILD}\n`)
   })
 }
 
@@ -128,13 +152,13 @@ test('bin/metallb runs the sources instead of a possibly stale dist/', () => {
 })
 
 test('the bundles that start.cjs reads as Latin-1 are pure ASCII, which V8 stores with one byte per character', () => {
-  for (const file of ['metallb.cjs', 'cli/main.cjs']) {
+  for (const file of ['metallb.cjs', 'cli/main.cjs', 'cli/status.cjs']) {
     assert.deepEqual(readFileSync(join(DIST, file), 'utf8').match(/.{0,20}[^\0-\x7f]/g), null, file)
   }
 })
 
 test('the bundles contain no path of the checkout', () => {
-  for (const file of ['metallb.cjs', 'cli/main.cjs', 'cli/kubernetes-exec.cjs']) {
+  for (const file of ['metallb.cjs', 'cli/main.cjs', 'cli/status.cjs', 'cli/kubernetes-exec.cjs']) {
     assert.ok(!readFileSync(join(DIST, file), 'utf8').includes(ROOT), file)
   }
 })

@@ -40,7 +40,8 @@ if (parseInt(process.versions.node) < ${MIN_NODE_VERSION}) {
   console.error('metallb: needs Node ${MIN_NODE_VERSION} or newer; this is ' + process.version);
   process.exit(2);
 }
-require('./main.cjs').runCli(process.argv);
+process.once('beforeExit', () => process.exit());
+require(['status', 'get'].includes(process.argv[2]) ? './status.cjs' : './main.cjs').runCli(process.argv);
 `
 
 /**
@@ -55,6 +56,36 @@ const LAZY_STRING_WIDTH: Plugin = {
       "export default (text) => (/^[ -~]*$/.test(text) ? text.length : require('string-width').default(text))"
     plugin.onResolve({ filter: /^string-width$/, namespace: 'file' }, ({ path }) => ({ path, namespace }))
     plugin.onLoad({ filter: /^/, namespace }, () => ({ contents, resolveDir: ROOT }))
+  },
+}
+
+/**
+ * Loads those of Node's modules on first use that a command seldom needs. esbuild copies the own properties of an
+ * imported module, so the proxy is the prototype.
+ */
+const LAZY_NODE_MODULES: Plugin = {
+  name: 'lazy-node-modules',
+  setup(plugin) {
+    const namespace = 'lazy-node'
+    const filter = /^node:(child_process|readline|worker_threads)$/
+    plugin.onResolve({ filter, namespace: 'file' }, ({ path }) => ({ path, namespace }))
+    plugin.onLoad({ filter, namespace }, ({ path }) => ({
+      contents: `module.exports = Object.create(new Proxy({}, { get: (_, name) => require('${path}')[name] }))`,
+    }))
+  },
+}
+
+/** Leaves out the implementations of all commands but `status` and `get`. The definitions import them on demand. */
+const OMIT_OTHER_COMMANDS: Plugin = {
+  name: 'omit-other-commands',
+  setup(plugin) {
+    const definition = /\/src\/(cli\/commands\/[^/]+|features\/[^/]+\/cli(\/[^/]+-commands)?)\.ts$/
+    const kept = new Set(['../status/main.ts', '../get/main.ts', '../process-context.ts', '../cluster/permissions.ts'])
+
+    plugin.onResolve({ filter: /^\./ }, ({ kind, importer, path }) => {
+      const isImplementation = kind === 'dynamic-import' && definition.test(importer.replaceAll('\\', '/'))
+      return isImplementation && !kept.has(path) ? { path, external: true } : undefined
+    })
   },
 }
 
@@ -92,15 +123,16 @@ export async function buildBundle(directory: string = join(ROOT, 'dist')): Promi
 
 /** Writes the CLI into the directory `cli`. Unlike the daemons, it can be built on macOS and Windows too. */
 export async function buildCliBundle(cli: string): Promise<Metafile[]> {
+  const entryPoints = ['src/cli/main.ts']
+  const plugins = [
+    LAZY_STRING_WIDTH,
+    LAZY_NODE_MODULES,
+    ...Object.entries(SEPARATE_BUNDLES).map(([specifier, file]) => loadSeparately(specifier, `./${file}`)),
+  ]
+
   const cliMetafiles = await Promise.all([
-    bundle({
-      entryPoints: ['src/cli/main.ts'],
-      outfile: join(cli, 'main.cjs'),
-      plugins: [
-        LAZY_STRING_WIDTH,
-        ...Object.entries(SEPARATE_BUNDLES).map(([specifier, file]) => loadSeparately(specifier, `./${file}`)),
-      ],
-    }),
+    bundle({ entryPoints, outfile: join(cli, 'main.cjs'), plugins }),
+    bundle({ entryPoints, outfile: join(cli, 'status.cjs'), plugins: [...plugins, OMIT_OTHER_COMMANDS] }),
     ...Object.entries(SEPARATE_BUNDLES).map(([specifier, file]) =>
       bundle({ entryPoints: [specifier], outfile: join(cli, file) }),
     ),

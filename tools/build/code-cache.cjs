@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// code-cache.cjs DIRECTORY compiles the bundles in DIRECTORY, and writes the results to metallb.cache and cli.cache
-// there. tools/build/compile-bundle and package-cli.ts call it.
+// code-cache.cjs DIRECTORY compiles the bundles in DIRECTORY, and writes the results to metallb.cache, cli.cache and
+// status.cache there. tools/build/compile-bundle and package-cli.ts call it.
 'use strict'
 const { existsSync, readFileSync, writeFileSync } = require('node:fs')
 const { join } = require('node:path')
@@ -29,3 +29,4 @@ for (const flag of process.execArgv) setFlagsFromString(flag.replace(/=.*/, '=0'
 // of a short command, so its cache has all functions.
 if (existsSync(join(directory, 'metallb.cjs'))) writeCache('metallb.cjs', 'metallb.cache', { isLazy: true })
 writeCache('./cli/main.cjs', 'cli.cache', { isLazy: false })
+writeCache('./cli/status.cjs', 'status.cache', { isLazy: false })

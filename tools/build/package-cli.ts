@@ -81,7 +81,7 @@ function buildExecutable(cli: string, executable: string): void {
 
   // Only the Node that has made a code cache can use it, so the npm tarball has none.
   run(process.execPath, ...REPRODUCIBLE_CACHE_FLAGS, 'tools/build/code-cache.cjs', dirname(cli))
-  assets['cli.cache'] = join(cli, '../cli.cache')
+  for (const cache of ['cli.cache', 'status.cache']) assets[cache] = join(cli, '..', cache)
 
   // The blob contains the path of the entry point, which is relative so that the checkout's location does not matter.
   const settings = {
@@ -89,7 +89,14 @@ function buildExecutable(cli: string, executable: string): void {
     output: blob,
     assets,
     // See bin/metallb.
-    execArgv: ['--min-semi-space-size=16', '--max-semi-space-size=16', '--no-parallel-scavenge'],
+    execArgv: [
+      '--min-semi-space-size=64',
+      '--max-semi-space-size=64',
+      '--no-parallel-scavenge',
+      '--use-openssl-ca',
+      '--no-use-system-ca',
+      '--no-use-bundled-ca',
+    ],
     disableExperimentalSEAWarning: true,
   }
 
