@@ -369,7 +369,10 @@ function checkL2PoolsOnLink({ node, model, links, gateways = [] }: NodeCheckInpu
     gateways.some(({ address, state }) => address === formatIp(ip) && state !== 'NotOnLink')
   const isOutside = (pool: Pool) => {
     if (Object.values(pool.gateways).some(isGatewayOnLink)) return false
-    if (listPoolLinks(pool, { node, model, links }).some((link) => isUnnumbered(link, pool))) return false
+
+    const unnumberedLinks = links.filter((link) => isUnnumbered(link, pool))
+    if (listPoolLinks(pool, { node, model, links: unnumberedLinks }).length > 0) return false
+
     return !networks.some((network) => doesPoolOverlapNetwork(pool, network))
   }
 
