@@ -2,6 +2,7 @@
 /** Implements `get`, which lists Services, pools, nodes or BGP peers as a plain table. */
 
 import { isDeepStrictEqual } from 'node:util'
+import { buildOverview } from '../../cluster-state/responses/cluster-overview.ts'
 import { buildServiceRow } from '../../cluster-state/responses/service-status-rows.ts'
 import { buildSnapshot } from '../../cluster-state/responses/status-and-doctor-responses.ts'
 import {
@@ -11,7 +12,20 @@ import {
   type ServiceStatusRow,
 } from '../../diagnostics/status-response.ts'
 import { parseServiceStatus } from '../../ipam/service-status.ts'
-import { BGP_SESSION_STATES, IP_ADDRESS_POOLS, NODES, SERVICES } from '../../kube/api-resources.ts'
+import {
+  BGP_SESSION_STATES,
+  DAEMON_SETS,
+  DEPLOYMENTS,
+  EVENTS,
+  GLOBAL_SERVICES,
+  IP_ADDRESS_POOLS,
+  NODES,
+  PODS,
+  SERVICE_ACCOUNTS,
+  SERVICE_BGP_STATUSES,
+  SERVICE_L2_STATUSES,
+  SERVICES,
+} from '../../kube/api-resources.ts'
 import { listObjects } from '../../kube/objects.ts'
 import { ObjectTrimmer } from '../../kube/trim-cached-objects.ts'
 import type { Clock } from '../../lib/clock.ts'
@@ -71,6 +85,18 @@ const INPUTS: Readonly<Record<Kind, Readonly<Record<'rows' | 'cells', readonly D
   node: { rows: ['Node'], cells: ['Pod', 'ServiceL2Status', 'ServiceBGPStatus'] },
   peer: { rows: ['BGPPeer', 'LastGoodConfig'], cells: ['Node', 'BGPSessionState'] },
 }
+/** No cell in the table of pools depends on these resources. */
+const UNRELATED_TO_POOLS = [
+  BGP_SESSION_STATES,
+  DAEMON_SETS,
+  DEPLOYMENTS,
+  EVENTS,
+  GLOBAL_SERVICES,
+  PODS,
+  SERVICE_ACCOUNTS,
+  SERVICE_BGP_STATUSES,
+  SERVICE_L2_STATUSES,
+]
 
 /** Runs `get`. Returns 1 if the named object is missing or unapplied, or if no controller leads, and otherwise 0. */
 export async function runGet(context: CommandContext, args: readonly string[], options: GetOptions): Promise<number> {
@@ -198,6 +224,11 @@ async function readListing(cluster: Cluster, clock: Clock, query: Query, { outpu
 
 /** Reads the status. A query for the Services of one namespace reads no others, unless its rows depend on them. */
 async function readStatus(cluster: Cluster, clock: Clock, query: Query, buildRows: RowBuilder): Promise<StatusReading> {
+  if (query.kind === 'pool') {
+    const reading = await readCluster(cluster, clock, { skipped: UNRELATED_TO_POOLS })
+    return { ...reading, status: buildOverview(reading.sources) }
+  }
+
   if (query.kind === 'service' && query.namespace !== '') {
     const reading = await readCluster(cluster, clock, { selection: query })
     const status = await buildRows(reading)

@@ -109,3 +109,13 @@ for (const { name, arrange, state, readsAll } of CASES) {
     })
   }
 }
+
+test('get pools lists no Pods or announcements, and prints the same pools as status', async () => {
+  const context = createLargeCluster()
+
+  await context.run(() => runGet(context, ['pools'], { output: 'json' }))
+
+  const requested = new Set(context.cluster.api.requests.map(({ resource }) => resource))
+  assert.ok(!requested.has(PODS.plural) && !requested.has(SERVICE_L2_STATUSES.plural))
+  assert.deepEqual(JSON.parse(context.stdout).items, (await readClusterStatus(context)).pools)
+})

@@ -52,6 +52,8 @@ type ClusterListOptions = Readonly<{
   toleratesMissingCrds: boolean
   /** Limits the LoadBalancer Services and their status objects. */
   selection: ServiceSelection | undefined
+  /** These resources are not requested, and count as having no objects. */
+  skipped: readonly ApiResource[] | undefined
   /** Resolves to the Services of other types that are needed, as `namespace/name`, or to null if all are. */
   otherServiceKeys: Promise<readonly string[] | null>
 }>
@@ -123,10 +125,10 @@ export type ClusterObjects = Awaited<ReturnType<typeof listFactObjects>> &
  */
 export async function listClusterObjects(
   cluster: Cluster,
-  { namespace, toleratesMissingCrds, selection, otherServiceKeys }: ClusterListOptions,
+  { namespace, toleratesMissingCrds, selection, skipped, otherServiceKeys }: ClusterListOptions,
   failures: ReadFailures,
 ): Promise<ClusterObjects> {
-  const lister = new Lister(cluster)
+  const lister = new Lister(cluster, skipped)
   const scope = { namespace }
   const statusScope = { namespace, ...(selection && { labelSelector: formatStatusSelector(selection) }) }
   const index = new AnnouncementIndex({ onChange: () => {}, onSessionsChanged: () => {} })
@@ -268,10 +270,12 @@ function addToStore(store: ObjectStore, object: unknown): void {
 /** Lists resources as streams, so that only what is kept of each object stays in memory. */
 class Lister {
   readonly #cluster: Cluster
+  readonly #skipped: readonly ApiResource[]
   readonly #slicer = new TimeSlicer()
 
-  constructor(cluster: Cluster) {
+  constructor(cluster: Cluster, skipped: readonly ApiResource[] = []) {
     this.#cluster = cluster
+    this.#skipped = skipped
   }
 
   listTrimmed(resource: ApiResource, scope: ListScope = {}): Promise<readonly KubeObject[]> {
@@ -319,6 +323,8 @@ class Lister {
     { namespace, ...query }: ListScope,
     transform: (object: T) => KubeObject | null,
   ): Promise<readonly KubeObject[]> {
+    if (this.#skipped.includes(resource)) return []
+
     const { signal } = new AbortController() // Closing the API client aborts the request.
     const { api } = this.#cluster
     const list = await listAllObjects({ api, slicer: this.#slicer, signal, resource, namespace, query, transform })

@@ -13,6 +13,7 @@ import { readLastGoodConfigMap } from '../../daemon/last-good-configmap.ts'
 import { type Finding, namesFailingController, namesUnresponsiveNode } from '../../diagnostics/finding.ts'
 import type { DoctorCheckResult, DoctorResponse } from '../../diagnostics/run-doctor-checks.ts'
 import type { StatusResponse } from '../../diagnostics/status-response.ts'
+import type { ApiResource } from '../../kube/api-resources.ts'
 import type { Clock } from '../../lib/clock.ts'
 import { formatApproximateAge } from '../../lib/time-format.ts'
 import type { Endpoint } from '../../model/service/endpoint-slice.ts'
@@ -47,12 +48,14 @@ export type ClusterReading = Readonly<{
  * nor a warning.
  *
  * With `selection`, no other Service is read. Only the status rows of the selected Services are then valid.
+ * Likewise, only the rows that do not depend on the `skipped` resources are valid.
  */
 export type ReadOptions = Readonly<{
   fresh?: FreshReportRequest
   service?: NamespacedName
   reportsMissingCrds?: boolean
   selection?: ServiceSelection
+  skipped?: readonly ApiResource[]
 }>
 
 /** The finding that no controller holds the Lease. */
@@ -84,7 +87,7 @@ export function computeRefreshPauseMs(readMs: number): number {
  */
 export async function readCluster(cluster: Cluster, clock: Clock, options: ReadOptions = {}): Promise<ClusterReading> {
   const { api } = cluster
-  const { reportsMissingCrds: callerShowsMissingCrds = false, selection } = options
+  const { reportsMissingCrds: callerShowsMissingCrds = false, selection, skipped } = options
   const namespace = await cluster.findMetallbNamespace()
   const failures = new ReadFailures()
 
@@ -98,7 +101,7 @@ export async function readCluster(cluster: Cluster, clock: Clock, options: ReadO
   const [objects, reported, endpoints = null] = await Promise.all([
     listClusterObjects(
       cluster,
-      { namespace, toleratesMissingCrds: callerShowsMissingCrds, selection, otherServiceKeys },
+      { namespace, toleratesMissingCrds: callerShowsMissingCrds, selection, skipped, otherServiceKeys },
       failures,
     ),
     controllerRead,

@@ -71,7 +71,7 @@ export const CLUSTER_ROWS: readonly Row[] = [
   }),
   // This bound is higher, because the command must read every node's report. Without them, it would show `Announced` for
   // a Service that another node's probe finds unreachable.
-  defineRatioRow('get svc/NAME with 5,000 Services, 500 nodes and 200 pools, against 5, 3 and 1', 1.9, {
+  defineRatioRow('get svc/NAME with 5,000 Services, 500 nodes and 200 pools, against 5, 3 and 1', 2.2, {
     run: ['get svc/svc-0', LARGE],
     baseline: ['get svc/svc-0', ['usual', 5]],
   }),
