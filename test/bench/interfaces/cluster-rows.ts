@@ -14,8 +14,9 @@ import { writeManifests } from './write-manifests.ts'
 /** A command line on a cluster. It starts with `kubectl`, or with a command of `metallb`. */
 type Run = readonly [command: string, cluster: ClusterInput]
 
-/** The ratios to a baseline are close to their bounds, so each is the median of several rounds. */
-const ROUNDS = 3
+/** A ratio has at least this many rounds, and more while they have used little time, because short runs vary most. */
+const MIN_ROUNDS = 3
+const MIN_TOTAL_CPU_MS = 4000
 const LARGE: ClusterInput = ['usual', 5000]
 const KUBECTL_LIST = 'kubectl get svc -A'
 const KUBECTL_EXPORT = 'kubectl get svc,nodes,ipaddresspools,l2advertisements -A -o json'
@@ -89,7 +90,7 @@ function defineRatioRow(name: string, bound: number, { run, baseline }: Record<'
     // The two commands alternate, so that a change in the machine's speed affects both.
     const times: number[] = []
     const baselineTimes: number[] = []
-    for (let round = 0; round < ROUNDS; round++) {
+    while (times.length < MIN_ROUNDS || times.reduce((sum, ms) => sum + ms, 0) < MIN_TOTAL_CPU_MS) {
       times.push((await timeRun(launcher, run)).cpuMs)
       baselineTimes.push((await timeRun(launcher, baseline)).cpuMs)
     }
