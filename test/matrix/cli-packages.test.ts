@@ -109,8 +109,11 @@ function writeKubeconfig(name: string, url: string): void {
 
 /** Runs a command line in the system's shell, which npm's launchers need on Windows. */
 function run(line: string): Promise<Result> {
+  // With this variable of the test runner, the installation from Git would start the tests' bundle instead of its sources.
+  const env = { ...process.env, METALLB_TEST_MAIN: '' }
+
   return new Promise((resolve) => {
-    const child = exec(line, { cwd: home }, (_error, stdout, stderr) =>
+    const child = exec(line, { cwd: home, env }, (_error, stdout, stderr) =>
       resolve({ status: child.exitCode, stdout, stderr }),
     )
   })
