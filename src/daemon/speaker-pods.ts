@@ -53,3 +53,20 @@ export function listUpstreamSpeakerNodes(pods: readonly Json<V1Pod>[]): readonly
   )
   return [...new Set(upstreamPods.map((pod) => pod.spec?.nodeName ?? ''))].filter((node) => node !== '').toSorted()
 }
+
+/** Returns the older Pod of the same DaemonSet that still runs a speaker on the node of `pod`, as during a handover. */
+export function findPredecessor(pod: Json<V1Pod>, pods: readonly Json<V1Pod>[]): Json<V1Pod> | undefined {
+  return pods.find(
+    (other) =>
+      other.spec?.nodeName === pod.spec?.nodeName &&
+      other.metadata?.ownerReferences?.[0]?.name === pod.metadata?.ownerReferences?.[0]?.name &&
+      (other.metadata?.creationTimestamp ?? '') < (pod.metadata?.creationTimestamp ?? '') &&
+      isSpeakerContainerRunning(other),
+  )
+}
+
+/** Returns whether a Pod waits beside a working speaker that Kubernetes has not begun to stop. */
+export function isStandby(pod: Json<V1Pod>, pods: readonly Json<V1Pod>[]): boolean {
+  const predecessor = findPredecessor(pod, pods)
+  return predecessor !== undefined && !predecessor.metadata?.deletionTimestamp
+}

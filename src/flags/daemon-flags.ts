@@ -196,6 +196,11 @@ export const SPEAKER_FLAGS = {
     help: 'with externalTrafficPolicy Local, announce from nodes with only terminating Pods as a last resort; false: treat them as ready, as MetalLB does',
     defaultValue: true,
   }),
+  handover: defineBooleanFlag({
+    help: 'stand by while an older speaker Pod runs on the node, and hand the node over to a newer one without moving addresses',
+    defaultValue: false,
+    env: 'METALLB_HANDOVER',
+  }),
   'l2-failback': defineFailbackFlag({
     help: 'when a recovered node takes back its Layer 2 addresses: immediate, after a duration, or manual',
   }),

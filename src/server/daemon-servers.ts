@@ -38,7 +38,8 @@ type ServerFlags = Pick<
   | 'tls-cipher-suites'
   | 'tls-curve-preferences'
   | 'health-probe-port'
->
+> &
+  Readonly<{ handover?: boolean }>
 
 export type DaemonServersOptions = MetricsAndAdminSources &
   Readonly<{
@@ -86,7 +87,10 @@ const DEFAULT_HEALTH_PORT = 17_472
  */
 export async function startDaemonServers(options: DaemonServersOptions): Promise<DaemonServers> {
   const { component, flags, readiness, clock, log } = options
-  const binder = new RetryingPortBinder(clock, log, { hasChartValues: component === 'speaker' })
+  const binder = new RetryingPortBinder(clock, log, {
+    hasChartValues: component === 'speaker',
+    hasHandover: flags.handover,
+  })
   const usesHostNetwork = component === 'speaker' || component === 'control-plane-speaker'
   const bind: BindPortFn = usesHostNetwork ? (server, request) => binder.bind(server, request) : bindPortOnce
 
