@@ -121,11 +121,13 @@ export class PodSecurityCheck {
 /**
  * Returns the latest failure to create a speaker Pod from the `FailedCreate` events of the DaemonSets in `namespace`,
  * or null if no event concerns a speaker. `hasSpeakers` means that speakers from before the failure are still running.
+ * `isSurging` means that each of them waits for a successor beside it.
  */
 export function findSpeakerCreationFailure(
   events: readonly Json<CoreV1Event>[],
   namespace: string,
   hasSpeakers = false,
+  isSurging = false,
 ): PodCreationFailure | null {
   const event = events.findLast((candidate) => candidate?.involvedObject?.name?.endsWith('speaker'))
   if (event === undefined) return null
@@ -133,7 +135,8 @@ export function findSpeakerCreationFailure(
   const eventMessage = event.message ?? ''
   const daemonSet = event.involvedObject?.name ?? ''
   const forbidden = hasSpeakers ? 'new speaker Pods' : 'the speakers'
-  const effect = hasSpeakers ? 'some nodes have none' : 'no address is announced'
+  const partialEffect = isSurging ? 'the rollout has stalled' : 'some nodes have none'
+  const effect = hasSpeakers ? partialEffect : 'no address is announced'
   const remediation = {
     message: `Pod Security forbids ${forbidden}, so ${effect}.`,
     // Without a change of the DaemonSet, Kubernetes retries only after a backoff of up to 15 minutes.

@@ -2,7 +2,7 @@
 /** Lists the nodes that run a speaker, and the network interface problems that each speaker reports. */
 
 import type { V1Pod } from '@kubernetes/client-node'
-import { isSpeakerContainerRunning, isSpeakerPod, listUpstreamSpeakerNodes } from '../daemon/speaker-pods.ts'
+import { isSpeakerContainerRunning, isSpeakerPod, isStandby, listUpstreamSpeakerNodes } from '../daemon/speaker-pods.ts'
 import { CONDITION_TYPE_PREFIX, type FixedSeverityCode, GOSSIP_BLOCKED_CODES } from '../diagnostics/catalogue.ts'
 import type { RunningSpeakers, SpeakerFlags, SpeakerInterfaceProblems } from '../diagnostics/cluster-facts.ts'
 import type { CustomResource, Json } from '../lib/kube-json.ts'
@@ -45,7 +45,7 @@ export function buildSpeakerInventory(pods: readonly Json<V1Pod>[], states: read
 
   for (const pod of pods.filter(isSpeakerPod)) {
     const node = pod.spec?.nodeName
-    if (!node) continue
+    if (!node || isStandby(pod, pods)) continue
 
     const state = getPodState(pod)
     const links = linksByName.get(`${SPEAKER}-${node}`)
@@ -101,6 +101,7 @@ function parseSpeakerFlags(pod: Json<V1Pod>): SpeakerFlags {
     ...(delaysFailback && { failbackFlag: '--l2-failback' }),
     ...(treatsTerminatingAsReady && { treatsTerminatingAsReady }),
     ...(isUpstream && { isUpstream }),
+    ...(speaker?.env?.some(({ name }) => name === 'METALLB_HANDOVER') && { hasHandover: true }),
     ...(hasExcludeLabelFlag && { ignoreExcludeLabel: isOn(IGNORE_EXCLUDE_LB) }),
   }
 }

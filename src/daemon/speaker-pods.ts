@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Identifies speaker Pods by their labels. */
 import type { V1Pod } from '@kubernetes/client-node'
-import type { Json } from '../lib/kube-json.ts'
+import { isPodReady, type Json } from '../lib/kube-json.ts'
 
 /**
  * Labels that name the component of a Pod. Pods of metallb-ts have both, Pods from MetalLB's manifests have the first,
@@ -56,6 +56,8 @@ export function listUpstreamSpeakerNodes(pods: readonly Json<V1Pod>[]): readonly
 
 /** Returns the older Pod of the same DaemonSet that still runs a speaker on the node of `pod`, as during a handover. */
 export function findPredecessor(pod: Json<V1Pod>, pods: readonly Json<V1Pod>[]): Json<V1Pod> | undefined {
+  if (!isSpeakerPod(pod) || !isDaemonSetPod(pod)) return undefined
+
   return pods.find(
     (other) =>
       other.spec?.nodeName === pod.spec?.nodeName &&
@@ -69,4 +71,19 @@ export function findPredecessor(pod: Json<V1Pod>, pods: readonly Json<V1Pod>[]):
 export function isStandby(pod: Json<V1Pod>, pods: readonly Json<V1Pod>[]): boolean {
   const predecessor = findPredecessor(pod, pods)
   return predecessor !== undefined && !predecessor.metadata?.deletionTimestamp
+}
+
+/** Returns the other Pods of the revision of `pod` that have taken over their nodes, or have no predecessor. */
+export function listPlacedPeers(pod: Json<V1Pod>, pods: readonly Json<V1Pod>[]): readonly Json<V1Pod>[] {
+  const peers = pods.filter((other) => other !== pod && getRevision(other) === getRevision(pod))
+  return peers.filter((other) => !isStandby(other, pods))
+}
+
+/** Returns whether a Pod is a standby that holds back because its revision has failed on another node. */
+export function isHeldStandby(pod: Json<V1Pod>, pods: readonly Json<V1Pod>[]): boolean {
+  return isStandby(pod, pods) && !listPlacedPeers(pod, pods).every(isPodReady)
+}
+
+function getRevision(pod: Json<V1Pod>): string | undefined {
+  return pod.metadata?.labels?.['controller-revision-hash']
 }

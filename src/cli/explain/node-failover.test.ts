@@ -3,12 +3,29 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { buildL2Advertisement, NAMESPACE } from '../../../test/framework/builders/model/kube-objects.ts'
 import { createDiagnosedCluster } from '../../../test/framework/fake/diagnosed-cluster.ts'
-import { CONFIGURATION_STATES, L2_ADVERTISEMENTS } from '../../kube/api-resources.ts'
+import { CONFIGURATION_STATES, L2_ADVERTISEMENTS, PODS } from '../../kube/api-resources.ts'
 import { runExplain } from './main.ts'
 
+const LABELS = { component: 'speaker', 'app.kubernetes.io/component': 'speaker' }
 const NO_FAILOVER_TIME = /^Node node-1 (?!.*takes over after)/
 
-for (const { name, status, advertisement = {}, expected } of [
+for (const { name, status, advertisement = {}, env = [], expected } of [
+  {
+    name: 'names speaker.handover if an upgrade would break connections',
+    status: {},
+    expected: /an upgrade moves its addresses too .*speaker\.handover=true/,
+  },
+  {
+    name: 'does not name speaker.handover if the speaker has it',
+    status: {},
+    env: [{ name: 'METALLB_HANDOVER', value: 'true' }],
+    expected: /^(?!.*speaker\.handover).*takes over after 4\.7 s/,
+  },
+  {
+    name: 'does not name speaker.handover if the speaker forwards connections',
+    status: { forwardedConnections: 0 },
+    expected: /^(?!.*speaker\.handover).*takes over after 0\.5 s/,
+  },
   {
     name: 'gives a failover time of 0.5 s if the speaker forwards connections',
     status: { forwardedConnections: 0 },
@@ -46,6 +63,11 @@ for (const { name, status, advertisement = {}, expected } of [
     const { api } = context.cluster
     api.put(L2_ADVERTISEMENTS, buildL2Advertisement('lan', advertisement))
     api.put(CONFIGURATION_STATES, { metadata: { namespace: NAMESPACE, name: 'speaker-node-1' }, status })
+    api.put(PODS, {
+      metadata: { namespace: NAMESPACE, name: 'speaker-node-1', labels: LABELS },
+      spec: { nodeName: 'node-1', containers: [{ name: 'speaker', env }] },
+      status: { phase: 'Running' },
+    })
     await context.run(() => runExplain(context, ['node', 'node-1'], { output: 'table' }))
     assert.match(context.stdout.replaceAll(/\s+/g, ' '), expected)
   })

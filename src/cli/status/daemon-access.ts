@@ -2,7 +2,7 @@
 /** Finds the daemons that cannot report in their ConfigurationStates, from their Events, Pods and ServiceAccounts. */
 
 import type { V1Pod } from '@kubernetes/client-node'
-import { isDaemonSetPod, isSpeakerPod, listUpstreamSpeakerNodes } from '../../daemon/speaker-pods.ts'
+import { isDaemonSetPod, isSpeakerPod, isStandby, listUpstreamSpeakerNodes } from '../../daemon/speaker-pods.ts'
 import { MAX_SPEAKER_WRITES_PER_SECOND } from '../../daemon/write-rate-limits.ts'
 import { type AccessReport, parseAccessEvents } from '../../diagnostics/access-problems.ts'
 import { parseComponentPod } from '../../diagnostics/rollout.ts'
@@ -56,7 +56,7 @@ export function describeUnreportedSpeakers(
   const states = new Map(configurationStates.map((state) => [state.metadata?.name ?? '', state]))
   const speakers = pods
     .filter((pod) => isSpeakerPod(pod) && isDaemonSetPod(pod) && isRunning(pod))
-    .filter((pod) => !isUpstreamSpeaker(pod))
+    .filter((pod) => !isUpstreamSpeaker(pod) && !isStandby(pod, pods))
 
   // A larger cluster gets more time, because the speakers share one write rate limit. A round is the time in which each
   // speaker can write once.

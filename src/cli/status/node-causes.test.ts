@@ -43,6 +43,33 @@ function rejectSpeakerPod(api: Api, desiredNumberScheduled: number): void {
   api.put(EVENTS, { ...buildMetadata('e'), reason: 'FailedCreate', involvedObject, message: 'violates PodSecurity' })
 }
 
+/** Adds a speaker Pod of a DaemonSet. A higher revision is newer. */
+function addRevisionPod(api: Api, node: string, revision: number, { isReady }: Readonly<{ isReady: boolean }>): void {
+  const { metadata } = buildMetadata(revision === 1 ? `speaker-${node}` : `speaker-${node}-${revision}`)
+  const labels = { ...LABELS, 'controller-revision-hash': String(revision) }
+  const ownerReferences = [{ kind: 'DaemonSet', name: 'speaker' }]
+  api.put(PODS, {
+    metadata: { ...metadata, labels, ownerReferences, creationTimestamp: `200${revision}-01-01T00:00:00Z` },
+    spec: { nodeName: node },
+    status: { phase: 'Running', conditions: [{ type: 'Ready', status: isReady ? 'True' : 'False' }] },
+  })
+}
+
+function addStandby(api: Api): void {
+  addRevisionPod(api, 'node-1', 1, { isReady: true })
+  addRevisionPod(api, 'node-1', 2, { isReady: false })
+}
+
+function rejectSurgePod(api: Api, updatedNumberScheduled: number): void {
+  api.put(DAEMON_SETS, {
+    ...buildMetadata('speaker'),
+    spec: { template: buildMetadata(''), updateStrategy: { type: 'RollingUpdate', rollingUpdate: { maxSurge: 1 } } },
+    status: { observedGeneration: 1, desiredNumberScheduled: 1, updatedNumberScheduled },
+  })
+  const involvedObject = { kind: 'DaemonSet', name: 'speaker' }
+  api.put(EVENTS, { ...buildMetadata('e'), reason: 'FailedCreate', involvedObject, message: 'exceeded quota: pods' })
+}
+
 function disableLayer2(api: Api): void {
   const finding = { code: 'layer2Disabled', message: 'no CAP_NET_RAW' }
   const conditions = [{ type: 'metallb.io/layer2Disabled', status: 'True', message: finding.message }]
@@ -50,6 +77,33 @@ function disableLayer2(api: Api): void {
 }
 
 const CASES: readonly Readonly<{ name: string; explain?: string[]; arrange(api: Api): void; expected: RegExp }>[] = [
+  {
+    name: 'status names the node on which a new speaker hangs, and not the node whose standby waits for it',
+    arrange(api) {
+      addStandby(api)
+      api.put(NODES, buildNodeObject('node-2'))
+      addRevisionPod(api, 'node-2', 2, { isReady: false })
+    },
+    expected: /^(?!.*(on node-1|Several speaker Pods)).*The speaker Pod on node-2 is not ready/,
+  },
+  {
+    name: 'status names a standby that does not become ready although no other node holds it back',
+    arrange: addStandby,
+    expected: /The speaker Pod on node-1 is not ready/,
+  },
+  {
+    name: 'status explains a handover that a quota has stalled',
+    arrange: (api) => rejectSurgePod(api, 0),
+    expected: /the rollout has stalled.* Kubernetes says: exceeded quota/,
+  },
+  {
+    name: 'status ignores the Event of a quota once the handover has finished',
+    arrange(api) {
+      rejectSurgePod(api, 1)
+      disableLayer2(api)
+    },
+    expected: /^(?!.*quota)/,
+  },
   {
     name: 'status names the taint of a node without a speaker',
     arrange(api) {

@@ -18,6 +18,8 @@ class FakeCluster implements KubeApi {
   daemonSet: object | null
   isUnavailable = false
   areSpeakersReady = true
+  /** Whether each node still runs MetalLB's speaker, beside which ours stands by. */
+  hasPredecessors = false
 
   constructor(annotations: object = { 'metallb.io/retired-by': 'metallb' }) {
     this.daemonSet = { metadata: { name: NAME, uid: 'u', resourceVersion: '1', annotations }, spec: {} }
@@ -40,8 +42,16 @@ class FakeCluster implements KubeApi {
       const status = { conditions: [{ type: 'Ready', status: this.areSpeakersReady ? 'True' : 'False' }] }
       const labels = { component: 'speaker', 'app.kubernetes.io/component': 'speaker' }
       const frr = { metadata: { name: `frr-${nodeName}`, ownerReferences: [{ uid: 'u' }] }, spec: { nodeName } }
-      const speaker = { metadata: { name: nodeName, labels }, spec: { nodeName }, status }
-      return excluded.has(nodeName) ? [speaker] : [speaker, frr]
+      const ownerReferences = [{ kind: 'DaemonSet', name: 'speaker' }]
+      const metadata = { name: nodeName, labels, ownerReferences, creationTimestamp: '2027-01-02T00:00:00Z' }
+      const speaker = { metadata, spec: { nodeName }, status }
+      const upstream = {
+        metadata: { labels: { component: 'speaker' }, ownerReferences, creationTimestamp: '2027-01-01T00:00:00Z' },
+        spec: { nodeName },
+        status: { ...status, phase: 'Running' },
+      }
+      const speakers = this.hasPredecessors ? [upstream, speaker] : [speaker]
+      return excluded.has(nodeName) ? speakers : [...speakers, frr]
     })
     yield Buffer.from(JSON.stringify({ kind: 'List', metadata: { resourceVersion: '1' }, items }))
   }
@@ -86,6 +96,17 @@ test("the node-by-node removal of MetalLB's FRR Pods does not wait between nodes
   await clock.advance(35_000)
   await finished
   assert.equal(api.daemonSet, null)
+})
+
+test("removeLegacyFrr leaves FRR on a node while our speaker only stands by beside MetalLB's", async () => {
+  const api = Object.assign(new FakeCluster(), { hasPredecessors: true })
+  const { clock } = start(api)
+  await clock.advance(60_000)
+  assert.deepEqual(api.done, [])
+
+  api.hasPredecessors = false
+  await clock.advance(2000)
+  assert.deepEqual(api.done, [`PATCH ${NAME}`])
 })
 
 const DELETION_DELAY_CASES = [

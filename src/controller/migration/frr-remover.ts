@@ -2,7 +2,7 @@
 /** Removes MetalLB's FRR from the nodes one at a time, as planned by frr-removal-plan.ts, and then deletes its DaemonSet. */
 
 import type { V1DaemonSet, V1Pod } from '@kubernetes/client-node'
-import { isSpeakerPod } from '../../daemon/speaker-pods.ts'
+import { findPredecessor, isSpeakerPod } from '../../daemon/speaker-pods.ts'
 import { hasKubeErrorCode, type KubeApi, KubeError } from '../../kube/api.ts'
 import { type ApiResource, DAEMON_SETS, DEPLOYMENTS, PODS } from '../../kube/api-resources.ts'
 import {
@@ -133,15 +133,15 @@ async function listNodePods(
 ): Promise<NodePods> {
   const uid = daemonSet.metadata?.uid ?? ''
   const running = new Set<string>()
-  const speakers = new Map<string, SpeakerPodMigrationState>()
+  const speakerPods: Json<V1Pod>[] = []
 
-  // The callback collects what it needs and returns null, so that the list keeps no Pod in memory.
+  // The callback collects what it needs and returns null, so that the list keeps no other Pod in memory.
   const onPod = (pod: Json<V1Pod>) => {
     const node = pod.spec?.nodeName ?? ''
     if (node === '') return null
     const isFrrPod = pod.metadata?.ownerReferences?.some((owner) => owner.uid === uid)
     if (isFrrPod) running.add(node)
-    else if (isSpeakerPod(pod) && !isTerminating(pod)) speakers.set(node, parseSpeakerPodMigrationState(pod))
+    else if (isSpeakerPod(pod)) speakerPods.push(pod)
     return null
   }
 
@@ -155,6 +155,9 @@ async function listNodePods(
     transform: onPod,
   })
 
+  // A standby does not count while its predecessor runs, which may be MetalLB's speaker and need FRR.
+  const working = speakerPods.filter((pod) => !isTerminating(pod) && !findPredecessor(pod, speakerPods))
+  const speakers = new Map(working.map((pod) => [pod.spec?.nodeName ?? '', parseSpeakerPodMigrationState(pod)]))
   return { running, excluded: parseDaemonSetExcludedNodes(daemonSet), speakers }
 }
 

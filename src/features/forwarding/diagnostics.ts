@@ -18,7 +18,7 @@ export const FORWARDING_DIAGNOSTICS: DiagnosticsFeature = {
     const services = addBalancingTargets(snapshot.overview.services, listLiveSpeakerStates(snapshot))
     return { ...snapshot, overview: { ...snapshot.overview, services } }
   },
-  explainLayer2Node(state) {
+  explainLayer2Node(state, flags) {
     const obstacle = findNodeObstacle(state)
     const isForwarding = state.status.forwardedConnections !== undefined
     const isForwardingStateKnown = isForwarding || obstacle !== null
@@ -32,6 +32,9 @@ export const FORWARDING_DIAGNOSTICS: DiagnosticsFeature = {
       : [
           'if this node fails, another node takes over after 0.5 s by default (the delay is short because connection forwarding keeps connections open when an address moves)',
         ]
+    if (obstacle && flags && !flags.hasHandover) {
+      lines.push('an upgrade moves its addresses too (to keep them in place, set the Helm value speaker.handover=true)')
+    }
     return [{ title: 'Layer 2 failover', facts: lines.map((text) => buildFact('note', text)) }]
   },
   explainPath(explained) {
