@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The steps of a take-over from a release of MetalLB's chart and of the revert, each with its assertions. */
 import assert from 'node:assert/strict'
-import { join } from 'node:path'
 import type { TestContext } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { ensureHelmBinary } from '../../tools/generate/render-chart.ts'
 import type { Manifest } from '../framework/apiserver/api-client.ts'
+import { CHART_UNDER_TEST } from '../framework/cluster/chart-under-test.ts'
 import {
   runKubectl,
   waitForClusterObject,
@@ -39,8 +39,7 @@ import {
   waitForNextHops,
 } from './take-over-fixture.ts'
 
-const ROOT = join(import.meta.dirname, '../..')
-export const CHART = join(ROOT, 'deploy/helm/metallb')
+export const CHART = CHART_UNDER_TEST
 export const HELM = ensureHelmBinary()
 /** Longest acceptable outage. Some connections break when a node or a route changes, but never all of them. */
 const MAX_OUTAGE_MS = 2000

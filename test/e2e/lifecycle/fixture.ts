@@ -7,9 +7,9 @@ import assert from 'node:assert/strict'
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { electL2OwnerNode } from '../../../src/plan/l2-election.ts'
-import { CHART_DIRECTORY } from '../../../tools/generate/render-chart.ts'
 import type { Manifest } from '../../framework/apiserver/api-client.ts'
 import { buildMetallbObject, buildService } from '../../framework/apiserver/object-builders.ts'
+import { CHART_UNDER_TEST } from '../../framework/cluster/chart-under-test.ts'
 import type { ClusterNode } from '../../framework/cluster/cluster-node.ts'
 import { buildE2eCluster, type E2eCluster } from '../../framework/cluster/e2e-cluster.ts'
 import { runKubectl } from '../../framework/cluster/e2e-fixture.ts'
@@ -141,7 +141,7 @@ export async function createLifecycleFixture({
     ...cluster,
     members: new Map(nodes.map((node) => [node.name, node])),
     pools,
-    release: ['metallb', CHART_DIRECTORY, ...(isBalanced ? ['--set=speaker.connectionForwarding=true'] : [])],
+    release: ['metallb', CHART_UNDER_TEST, ...(isBalanced ? ['--set=speaker.connectionForwarding=true'] : [])],
     router: new BirdRouter({ host: client, directory: join(directory, 'router'), name: 'router' }),
     observer: new ServiceObserver(server.client, client, pools.isValid),
   }

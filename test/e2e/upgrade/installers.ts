@@ -3,6 +3,7 @@
 import { mkdtempSync, writeFileSync } from 'node:fs'
 import { join, relative } from 'node:path'
 import { IMAGE_NAMES, LOCAL_REPOSITORY } from '../../../tools/build/images.ts'
+import { CHART_UNDER_TEST } from '../../framework/cluster/chart-under-test.ts'
 import type { E2eCluster } from '../../framework/cluster/e2e-cluster.ts'
 import { METALLB_NAMESPACE_ARGS, runKubectl, writeTempYaml } from '../../framework/cluster/e2e-fixture.ts'
 import { getReleasedPath } from '../../framework/released-version.ts'
@@ -32,7 +33,7 @@ export const HELM: Installer = {
   },
   async upgrade(cluster) {
     const values = writeTempYaml(cluster, await runHelm(cluster, 'get', 'values', 'metallb', '-o', 'yaml'))
-    return await runHelm(cluster, 'upgrade', 'metallb', join(ROOT, CHART), '-f', values, '--set', 'image.tag=')
+    return await runHelm(cluster, 'upgrade', 'metallb', CHART_UNDER_TEST, '-f', values, '--set', 'image.tag=')
   },
   rollBack: (cluster) => runHelm(cluster, 'rollback', 'metallb'),
 }

@@ -6,6 +6,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { parse, stringify } from 'yaml'
 import type { Manifest } from '../../framework/apiserver/api-client.ts'
 import { getNestedField } from '../../framework/apiserver/nested-field.ts'
+import { CHART_UNDER_TEST } from '../../framework/cluster/chart-under-test.ts'
 import type { E2eCluster } from '../../framework/cluster/e2e-cluster.ts'
 import { E2E_TIMEOUT_MS, runKubectl } from '../../framework/cluster/e2e-fixture.ts'
 import { LoggedProcess } from '../../framework/netns/logged-process.ts'
@@ -55,7 +56,7 @@ export async function startArgoCd(cluster: E2eCluster, charts: Readonly<Record<s
 
 async function createRepository(charts: Readonly<Record<string, string>>): Promise<void> {
   const { path, targetRevision } = EXAMPLE.spec.source
-  for (const [to, from] of Object.entries({ [path]: join(ROOT, path), ...charts })) {
+  for (const [to, from] of Object.entries({ [path]: CHART_UNDER_TEST, ...charts })) {
     cpSync(from, join(REPOSITORY, to), { recursive: true })
   }
   const git = ['git', '-C', REPOSITORY, '-c', 'user.name=test', '-c', 'user.email=test@example.org']
