@@ -4,8 +4,9 @@ import { test } from 'node:test'
 import { exceedsThreshold } from '../report.ts'
 import type { BgpEventResult } from './bgp-figures.ts'
 import type { ConnectionRecord } from './connections.ts'
-import { buildFigures, formatComparison, type Variant } from './figures.ts'
+import { buildFigures, formatComparison } from './figures.ts'
 import type { QueryRecord } from './queries.ts'
+import type { Variant } from './variants.ts'
 
 const LIVE_PATH = { ingressNode: 'live', podNode: 'live' }
 const DEAD_PATH = { ingressNode: 'dead', podNode: 'dead' }

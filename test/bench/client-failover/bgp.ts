@@ -18,7 +18,10 @@ import { MARGIN_MS, startClient } from './client.ts'
 import { type BenchCluster, rollSpeakers, waitForPods } from './cluster.ts'
 import { bootVictim, cutPower, killSpeaker, POWER_OFF_MS, runTimed, shutDown } from './faults.ts'
 import { NODE_OUTAGES } from './figures.ts'
+import { observeEvent, UPGRADE_TRAFFIC } from './opt-in-event.ts'
+import type { OptInEventResult } from './opt-in-figures.ts'
 import type { BenchProtocol } from './protocol.ts'
+import { upgradeSpeakers } from './upgrade.ts'
 
 type BgpCluster = BenchCluster & Readonly<{ routers: readonly BenchRouter[] }>
 type EventTimes = Readonly<{ startUnixMs: number }> & Pick<BgpEventResult, 'outage' | 'routerRecoveryMs'>
@@ -35,6 +38,7 @@ const HOLDING = { everyNth: 2, pausesMs: [500, 2000] }
 const WITHDRAWN_MS = 7000
 /** The node returns before Kubernetes has noticed its absence, unlike after the power loss. */
 const REBOOT_MS = 25_000
+const GRACEFUL_UPGRADE = 'graceful-upgrade'
 
 /** Each kill follows a rollout, which resets the kubelet's restart backoff. */
 const EVENTS: Readonly<Record<string, BgpEvent>> = {
@@ -57,15 +61,33 @@ export const BGP: BenchProtocol = {
   configuration: BGP_CONFIGURATION,
   events: {
     'no-agent': [CONTROL_EVENT, 'power-loss', ...GRACEFUL_RESTART_EVENTS],
+    'no-agent-opt-in': [GRACEFUL_UPGRADE],
     defaults: Object.keys(EVENTS).filter((name) => !GRACEFUL_RESTART_EVENTS.has(name)),
   },
   async prepare(cluster) {
     const routers = await startRouters(cluster, ADDRESSES)
-    return Object.entries(EVENTS).map(([name, cause]) => ({
+    const events = Object.entries(EVENTS).map(([name, cause]) => ({
       name,
       measure: () => measureEvent({ ...cluster, routers }, name, cause),
     }))
+    return [...events, { name: GRACEFUL_UPGRADE, measure: () => measureGracefulUpgrade({ ...cluster, routers }) }]
   },
+}
+
+async function measureGracefulUpgrade(cluster: BgpCluster): Promise<OptInEventResult> {
+  await applyObjects(cluster, ...buildPeers(true))
+  await waitForSessions(cluster.routers, true)
+  await waitUntilHealthy(cluster)
+
+  return await observeEvent(cluster, {
+    name: GRACEFUL_UPGRADE,
+    client: { ...UPGRADE_TRAFFIC, targets: SERVICES, gateway: CLIENT_GATEWAY },
+    async cause() {
+      const startUnixMs = await runTimed(() => upgradeSpeakers(cluster))
+      await waitForSessions(cluster.routers, true)
+      return { startUnixMs }
+    },
+  })
 }
 
 async function measureEvent(cluster: BgpCluster, event: string, cause: BgpEvent): Promise<BgpEventResult> {

@@ -1,19 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * A client of test/framework/cluster/echo.c. Its argument is ClientSettings as JSON. It opens connections at a fixed rate,
- * whether or not earlier ones were answered, and holds some of them open. It can send UDP queries at the same rate.
+ * whether or not earlier ones were answered, and holds some of them open. It can send UDP queries at the same rate,
+ * and keep UDP sessions. To an HTTP target, it sends one request on each connection, and holds none.
  * It sends an IPC message when it has started. When it receives one, it waits for the outcome of all connections and
  * queries, and replies with ClientRecords, in Unix time.
  */
 import { createSocket } from 'node:dgram'
 import { once } from 'node:events'
+import { get } from 'node:http'
 import { connect, type Socket } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { ANSWER_TIMEOUT_MS, type ConnectionRecord, parsePath } from './connections.ts'
-import type { QueryRecord } from './queries.ts'
+import type { QueryRecord, SessionRecord } from './queries.ts'
 
 /** The connections to `ip` are recorded as the series `name`. */
-type Target = Readonly<{ name: string; ip: string }>
+type Target = Readonly<{ name: string; ip: string; isHttp?: boolean }>
 
 export type ClientSettings = Readonly<{
   targets: readonly Target[]
@@ -24,10 +26,16 @@ export type ClientSettings = Readonly<{
   holding: Readonly<{ everyNth: number; pausesMs: readonly number[] }>
   /** Whether each target also gets UDP queries. */
   sendsQueries: boolean
+  /** The number of UDP sessions with each target, none by default. */
+  sessionCount?: number
   nodesByAddress: Readonly<Record<string, string>>
 }>
 
-export type ClientRecords = Readonly<{ connections: readonly ConnectionRecord[]; queries: readonly QueryRecord[] }>
+export type ClientRecords = Readonly<{
+  connections: readonly ConnectionRecord[]
+  queries: readonly QueryRecord[]
+  sessions: readonly SessionRecord[]
+}>
 
 const CONNECT_INTERVAL_MS = 50
 const HOLD_MS = 30_000
@@ -40,9 +48,16 @@ const QUERY_LISTEN_MS = 5000
  * follow the conntrack entry of an earlier connection or query, which may lead to a dead Pod.
  */
 const FIRST_SOURCE_PORT = 1024
+const SESSION_PAUSE_MS = 500
 const RESET_CODES: ReadonlySet<unknown> = new Set(['ECONNRESET', 'ECONNREFUSED', 'EPIPE'])
 
-const { targets, holding, sendsQueries, nodesByAddress }: ClientSettings = JSON.parse(process.argv[2] ?? '')
+const {
+  targets,
+  holding,
+  sendsQueries,
+  sessionCount = 0,
+  nodesByAddress,
+}: ClientSettings = JSON.parse(process.argv[2] ?? '')
 const stop = new AbortController()
 
 /** Sends a request and returns its answer. Throws after the timeout, or if the socket has failed. */
@@ -85,6 +100,43 @@ async function runConnection(
   return { ...record, closedMs: Date.now() }
 }
 
+/** Only the status 200 counts as an answer, because a proxy reports a dead backend with another one. */
+async function runHttpRequest({ name: series, ip: host }: Target, localPort: number): Promise<ConnectionRecord> {
+  const openedMs = Date.now()
+  const isAnswered = await new Promise<boolean>((resolve) => {
+    const options = { host, localPort, agent: false, signal: AbortSignal.timeout(ANSWER_TIMEOUT_MS) }
+    const request = get(options, (response) => resolve(response.resume().statusCode === 200))
+    request.on('error', () => resolve(false))
+  })
+
+  const closedMs = Date.now()
+  return { series, openedMs, closedMs, latencyMs: isAnswered ? closedMs - openedMs : null }
+}
+
+async function runSession({ ip: host }: Target, sourcePort: number): Promise<SessionRecord> {
+  const socket = createSocket('udp4')
+  socket.bind(sourcePort)
+  socket.connect(80, host)
+  await once(socket, 'connect')
+
+  const answers = new Set<string>()
+  let answeredMs = Date.now()
+  socket.on('message', (answer) => {
+    answers.add(String(answer))
+    answeredMs = Date.now()
+  })
+  socket.on('error', () => {}) // An ICMP error is no answer.
+
+  const isSilent = () => Date.now() - answeredMs > ANSWER_TIMEOUT_MS
+  while (!stop.signal.aborted && !isSilent()) {
+    socket.send('?')
+    await sleep(SESSION_PAUSE_MS)
+  }
+
+  socket.close()
+  return { isBroken: answers.size !== 1 || isSilent() }
+}
+
 async function runQuery({ name: series, ip: host }: Target, sourcePort: number): Promise<QueryRecord> {
   const socket = createSocket('udp4')
   socket.bind(sourcePort)
@@ -106,6 +158,9 @@ process.on('message', () => stop.abort())
 process.on('disconnect', () => process.exit())
 process.send?.('started')
 
+const sessions = targets
+  .flatMap((target) => Array.from({ length: sessionCount }, () => target))
+  .map((target, index) => runSession(target, FIRST_SOURCE_PORT + index))
 const connections: Promise<ConnectionRecord>[] = []
 const queries: Promise<QueryRecord>[] = []
 const startMs = performance.now()
@@ -113,11 +168,16 @@ for (let tick = 0; !stop.signal.aborted; tick++) {
   const { everyNth, pausesMs } = holding
   const pauseMs = tick % everyNth === 0 ? pausesMs[(tick / everyNth) % pausesMs.length] : undefined
   for (const target of targets) {
-    connections.push(runConnection(target, FIRST_SOURCE_PORT + connections.length, pauseMs))
-    if (sendsQueries) queries.push(runQuery(target, FIRST_SOURCE_PORT + queries.length))
+    const port = FIRST_SOURCE_PORT + connections.length
+    connections.push(target.isHttp ? runHttpRequest(target, port) : runConnection(target, port, pauseMs))
+    if (sendsQueries) queries.push(runQuery(target, FIRST_SOURCE_PORT + sessions.length + queries.length))
   }
   await sleep(Math.max(0, startMs + (tick + 1) * CONNECT_INTERVAL_MS - performance.now()))
 }
 
-const records: ClientRecords = { connections: await Promise.all(connections), queries: await Promise.all(queries) }
+const records: ClientRecords = {
+  connections: await Promise.all(connections),
+  queries: await Promise.all(queries),
+  sessions: await Promise.all(sessions),
+}
 process.send?.(records)

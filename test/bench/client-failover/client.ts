@@ -9,7 +9,7 @@ import { addHosts } from '../../framework/netns/bridge-network.ts'
 import { NeighborMonitor } from '../../framework/netns/neighbor-monitor.ts'
 import type { ClientRecords, ClientSettings } from './client-process.ts'
 
-type ClientOptions = Pick<ClientSettings, 'targets' | 'holding' | 'sendsQueries'> &
+export type ClientOptions = Omit<ClientSettings, 'nodesByAddress'> &
   Readonly<{
     /** Puts the client into the /24 of this router instead of the LAN. */
     gateway?: string
@@ -37,7 +37,7 @@ let nextHostNumber = 20
  */
 export async function startClient(
   { nodes }: E2eCluster,
-  { targets, holding, sendsQueries, gateway, sysctls = {} }: ClientOptions,
+  { gateway, sysctls = {}, ...traffic }: ClientOptions,
 ): Promise<RunningClient> {
   const number = nextHostNumber++
   const address = (gateway ?? '192.168.1.0').replace(/\d+$/, String(number))
@@ -48,7 +48,7 @@ export async function startClient(
   const neighbors = new NeighborMonitor(host)
   await neighbors.start()
   const nodesByAddress = Object.fromEntries(nodes.map((node) => [node.address, node.name]))
-  const settings: ClientSettings = { targets, holding, sendsQueries, nodesByAddress }
+  const settings: ClientSettings = { ...traffic, nodesByAddress }
   const script = [join(import.meta.dirname, 'client-process.ts'), JSON.stringify(settings)]
   // A real client does not compete with the cluster for CPU time.
   const child = spawn('nice', ['-n', '-20', 'ip', 'netns', 'exec', host.name, process.execPath, ...script], {
@@ -64,7 +64,7 @@ export async function startClient(
   return { neighbors, stop }
 }
 
-function subtractStartTime({ connections, queries }: ClientRecords, startUnixMs: number): ClientRecords {
+function subtractStartTime({ connections, queries, sessions }: ClientRecords, startUnixMs: number): ClientRecords {
   return {
     connections: connections.map(({ broken, ...record }) => ({
       ...record,
@@ -73,5 +73,6 @@ function subtractStartTime({ connections, queries }: ClientRecords, startUnixMs:
       ...(broken && { broken: { kind: broken.kind, atMs: broken.atMs - startUnixMs } }),
     })),
     queries: queries.map((record) => ({ ...record, sentMs: record.sentMs - startUnixMs })),
+    sessions,
   }
 }

@@ -14,6 +14,8 @@ export const POWER_OFF_MS = 65_000
 
 const SHUTDOWN_MS = 2000
 const STALL_MS = 2000
+/** Several times as long as the controller takes to mark the Pods of a dead node. */
+const FALSE_ALARM_MS = 10_000
 /** The time from the start of the kubelet until the daemon of the network plugin has written its routes. */
 const POD_ROUTES_DELAY_MS = 15_000
 
@@ -69,6 +71,30 @@ export async function stallSpeaker(cluster: BenchCluster): Promise<number> {
   process.kill(pid, 'SIGSTOP')
   await sleep(STALL_MS)
   process.kill(pid, 'SIGCONT')
+  return startMs
+}
+
+/** Lets the victim lose the other nodes and their Pods for a while. The API server and the clients still reach it. */
+export async function partitionVictim({ victim, nodes }: BenchCluster): Promise<number> {
+  const others = nodes.filter((node) => node !== victim).flatMap(({ address, config }) => [address, config.podSubnet])
+  const rules = `table ip partition {
+    chain in { type filter hook prerouting priority -400; ip saddr { ${others.join()} } drop; }
+    chain out { type filter hook postrouting priority 400; ip daddr { ${others.join()} } drop; }
+  }\n`
+
+  const startMs = Date.now()
+  await victim.host.run(['nft', '-f', '-'], rules)
+  await sleep(FALSE_ALARM_MS)
+  await victim.host.run(['nft', 'delete', 'table', 'ip', 'partition'])
+  return startMs
+}
+
+/** Stops the API server, and lets it continue. */
+export async function stallApiServer({ server }: BenchCluster): Promise<number> {
+  const startMs = Date.now()
+  server.pause()
+  await sleep(FALSE_ALARM_MS)
+  server.resume()
   return startMs
 }
 

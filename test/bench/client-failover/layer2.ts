@@ -1,13 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Causes the events of the Layer 2 benchmark while clients use the Services. */
 
-import assert from 'node:assert/strict'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { findAddressesWonBy, retry } from '../../e2e/lifecycle/fixture.ts'
+import { findAddressesWonBy } from '../../e2e/lifecycle/fixture.ts'
 import { buildMetallbObject } from '../../framework/apiserver/object-builders.ts'
-import { waitForRespondingNode } from '../../framework/cluster/e2e-fixture.ts'
 import { HAS_LINEAR_SYN_TIMEOUTS, MARGIN_MS, type RunningClient, startClient } from './client.ts'
-import { type BenchCluster, readSpeakerMemoryMib, rollSpeakers, waitForPods } from './cluster.ts'
+import { type BenchCluster, readSpeakerMemoryMib, rollSpeakers, waitForAnnouncers } from './cluster.ts'
 import {
   blockLink,
   bootVictim,
@@ -72,7 +70,7 @@ export const LAYER2: BenchProtocol = {
 
 async function measureEvent(cluster: BenchCluster, { name, cause }: Layer2Event): Promise<Layer2EventResult> {
   const isOutage = NODE_OUTAGES.has(name)
-  await waitUntilHealthy(cluster)
+  await waitForAnnouncers(cluster, SERVICES)
   const client = await startClient(cluster, { targets: SERVICES, holding: HOLDING, sendsQueries: isOutage })
   const clients = isOutage && HAS_LINEAR_SYN_TIMEOUTS ? [client, await startOldClient(cluster)] : [client]
   await sleep(MARGIN_MS)
@@ -85,7 +83,7 @@ async function measureEvent(cluster: BenchCluster, { name, cause }: Layer2Event)
     await sleep(POWER_OFF_MS)
     returnMs = (await bootVictim(cluster)) - startUnixMs
   } else {
-    await waitUntilHealthy(cluster)
+    await waitForAnnouncers(cluster, SERVICES)
     await sleep(MARGIN_MS)
   }
 
@@ -113,11 +111,4 @@ async function startOldClient(cluster: BenchCluster): Promise<RunningClient> {
   const targets = services.map(({ name, ip }) => ({ name: name + OLD_CLIENT_SUFFIX, ip }))
   const sysctls = { tcp_syn_linear_timeouts: 0 }
   return await startClient(cluster, { targets, holding: HOLDING, sendsQueries: false, sysctls })
-}
-
-async function waitUntilHealthy(cluster: BenchCluster): Promise<void> {
-  await waitForPods(cluster, ADDRESSES)
-  for (const { ip, announcer } of SERVICES) {
-    await retry(async () => assert.equal(await waitForRespondingNode(cluster, ip), announcer))
-  }
 }

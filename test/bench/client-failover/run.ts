@@ -11,7 +11,7 @@ import { createDemoLogger } from '../../../demo/run-steps.ts'
 import { describeRun } from '../describe-run.ts'
 import { exceedsThreshold, formatReport } from '../report.ts'
 import { BGP } from './bgp.ts'
-import { type BenchCluster, createBenchCluster, installChart } from './cluster.ts'
+import { type BenchCluster, createBenchCluster, installChart, rollSpeakers } from './cluster.ts'
 import { formatTimeSeries } from './connections.ts'
 import {
   buildFigures,
@@ -20,8 +20,10 @@ import {
   formatComparisonCsv,
   type VariantResult,
 } from './figures.ts'
+import { INGRESS } from './ingress.ts'
 import { LAYER2 } from './layer2.ts'
 import type { BenchProtocol } from './protocol.ts'
+import { VARIANTS } from './variants.ts'
 
 const ROOT = join(import.meta.dirname, '../../..')
 const OUTPUT_DIRECTORY = join(ROOT, 'build/bench/client-failover')
@@ -34,19 +36,16 @@ const MAIN_FIGURES = [
   /^power-loss: the address/,
   /^rollout: open at the start/,
   /^(?:graceful-)?kill: .*reset or hung$/,
+  /^power-loss: (?:address-\w+|loses-replica), slow or failed(?: after the return)?$/,
+  /: (?:broken TCP connections|broken UDP sessions|Pods marked)$/,
 ]
 
-const PROTOCOLS = [LAYER2, BGP]
-/** In this order, no rules of the agent can remain for the variant without it. */
-const VARIANTS = [
-  { name: 'no-agent', values: ['speaker.connectionForwarding=false'] },
-  { name: 'defaults', values: [] },
-] as const
+const PROTOCOLS = [LAYER2, BGP, INGRESS]
 
 const USAGE = `usage: make bench-failover BENCH="[PROTOCOL] [VARIANT] [EVENT...] [--iptables] [--set KEY=VALUE]"
        make bench-failover BENCH="[PROTOCOL] --record"
   PROTOCOL    ${PROTOCOLS.map(({ name }) => name).join(', ')} (default: each that has the events)
-  VARIANT     ${VARIANTS.map(({ name }) => name).join(', ')} (default: both)
+  VARIANT     ${VARIANTS.map(({ name }) => name).join(', ')} (default: each that the protocol has)
 ${PROTOCOLS.map((protocol) => `  EVENT       of ${protocol.name}: ${listEvents(protocol).join(', ')}`).join('\n')}
   --iptables  run kube-proxy in iptables mode instead of nftables mode
   --set       set a value of the chart
@@ -76,17 +75,20 @@ function parseOptions(): Options | undefined {
     tokens: true,
   })
   const events = names.filter((given) => ![...PROTOCOLS, ...VARIANTS].some(({ name }) => name === given))
-  const protocols = selectByName(PROTOCOLS, names).filter((protocol) =>
-    events.every((event) => listEvents(protocol).includes(event)),
+  const variants = selectByName(VARIANTS, names)
+  const protocols = selectByName(PROTOCOLS, names).filter(
+    (protocol) =>
+      variants.some(({ name }) => name in protocol.events) &&
+      events.every((event) => listEvents(protocol).includes(event)),
   )
   const namedProtocols = PROTOCOLS.filter(({ name }) => names.includes(name)).length
   const isPartialRecording = values.record && tokens.length > 1 + namedProtocols
   if (protocols.length === 0 || namedProtocols > 1 || isPartialRecording) return undefined
-  return { ...values, protocols, variants: selectByName(VARIANTS, names), events }
+  return { ...values, protocols, variants, events }
 }
 
 function listEvents({ events }: BenchProtocol): string[] {
-  return [...new Set([...events.defaults, ...events['no-agent']])]
+  return [...new Set(Object.values(events).flat())]
 }
 
 /** Returns the named items, or all if none of them is named. */
@@ -107,10 +109,15 @@ async function runBenchmark(directory: string, options: Options): Promise<number
   const cluster = await createBenchCluster(directory, options.iptables ? 'iptables' : 'nftables', protocol.services)
   const events = await protocol.prepare(cluster)
   const results: VariantResult[] = []
-  for (const { name: variant, values } of options.variants) {
+  const variants = options.variants.filter(({ name }) => name in protocol.events)
+  for (const { name: variant, values } of variants) {
     log(`${variant}: installing the chart`)
     await installChart(cluster, [...options.set, ...values], protocol)
-    for (const event of selectByName(events, options.events.length > 0 ? options.events : protocol.events[variant])) {
+    // The memory of speakers is comparable only if they have started in the same way.
+    if (!protocol.keepsFirstSpeakers) await rollSpeakers(cluster)
+
+    const eventNames = options.events.length > 0 ? options.events : (protocol.events[variant] ?? [])
+    for (const event of selectByName(events, eventNames)) {
       const result = { ...(await event.measure().finally(() => savePodLogs(cluster, output))), variant }
       results.push(result)
       const series = formatTimeSeries(results.filter((other) => other.event === event.name))
@@ -119,7 +126,7 @@ async function runBenchmark(directory: string, options: Options): Promise<number
       log(`${variant}, load ${loadavg()[0]?.toFixed(1)}\n${formatReport(buildFigures(result))}`)
     }
   }
-  for (const { name } of options.variants) {
+  for (const { name } of variants) {
     log(`${name}: all figures\n${formatReport(buildVariantFigures(results, name))}`)
   }
   log(`the time series and the logs of the Pods are in ${output}`)
@@ -151,6 +158,12 @@ function recordRun(protocol: BenchProtocol, results: readonly VariantResult[], i
   if (protocol === LAYER2) copyFileSync(join(OUTPUT_DIRECTORY, protocol.name, 'power-loss.csv'), RECORDED_SERIES)
 }
 
+function prepareProtocol(): string | undefined {
+  const obstacle = prepareHost()
+  if (obstacle === undefined) protocols[0]?.install?.()
+  return obstacle
+}
+
 const script = import.meta.filename
 const { protocols = [] } = tryParseOptions({ parseOptions }) ?? {}
 if (protocols.length > 1) {
@@ -159,4 +172,4 @@ if (protocols.length > 1) {
     const { status } = spawnSync(process.execPath, [script, name, ...process.argv.slice(2)], { stdio: 'inherit' })
     if (status !== 0) process.exitCode = 1
   }
-} else await runDemo({ script, usage: USAGE, parseOptions, prepare: prepareHost, run: runBenchmark })
+} else await runDemo({ script, usage: USAGE, parseOptions, prepare: prepareProtocol, run: runBenchmark })

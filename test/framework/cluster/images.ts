@@ -3,6 +3,7 @@
  * Provides the container images for the e2e cluster: the project's images from `make image`, and test images that each
  * contain one static binary.
  */
+import assert from 'node:assert/strict'
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { OperationalError } from '../../../src/lib/errors.ts'
@@ -64,6 +65,16 @@ async function buildImage(directory: string, tag: string, source?: readonly stri
   const input = source ?? [join(import.meta.dirname, `${name}.c`)]
   await run(['gcc', '-O2', '-Wall', '-static', '-s', '-o', join(files, name), ...input])
   return packImage(files, tag, `/${name}`)
+}
+
+/**
+ * Returns the path of the dynamic loader. The programs of conda-forge are position-independent, so a container needs it
+ * to run them, although they use no library.
+ */
+export async function findDynamicLoader(): Promise<string> {
+  const loader = /\/\S*\/ld-linux\S+/.exec(await run(['ldd', process.execPath]))?.[0]
+  assert(loader, `ldd names no dynamic loader for ${process.execPath}`)
+  return loader
 }
 
 function parseImageName(tag: string): string {

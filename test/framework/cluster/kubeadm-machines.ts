@@ -3,7 +3,6 @@
  * Builds three machines that are ready for `kubeadm init` and `kubeadm join`, and a client, on the network of the e2e
  * cluster. Nothing can be pulled in the sandbox, so the images of the control plane are packed from the local binaries.
  */
-import assert from 'node:assert/strict'
 import { copyFileSync, mkdirSync, symlinkSync, writeFileSync } from 'node:fs'
 import { basename, delimiter, dirname, join } from 'node:path'
 import { ensureHelmBinary } from '../../../tools/generate/render-chart.ts'
@@ -12,7 +11,7 @@ import type { NetnsHost } from '../netns/netns-host.ts'
 import { run, SEARCH_PATH } from '../netns/run-command.ts'
 import { buildClusterNetwork, detectSnapshotter, prepareNode } from './e2e-cluster.ts'
 import { isolateHostFiles } from './host-isolation.ts'
-import { PAUSE_IMAGE, packImage, prepareImageArchives } from './images.ts'
+import { findDynamicLoader, PAUSE_IMAGE, packImage, prepareImageArchives } from './images.ts'
 import { KubeadmNode } from './kubeadm-node.ts'
 
 export type KubeadmMachines = Readonly<{
@@ -36,9 +35,7 @@ export async function buildKubeadmMachines(directory: string): Promise<KubeadmMa
   const images = (await run([kubeadm, 'config', 'images', 'list', `--kubernetes-version=${version}`])).split('\n')
   const findImage = (name: string) => images.find((image) => image.includes(`/${name}:`)) ?? name
 
-  // The programs of conda-forge are position-independent, so they need the dynamic loader although they use no library.
-  const loader = /\/\S*\/ld-linux\S+/.exec(await run(['ldd', process.execPath]))?.[0]
-  assert(loader, `ldd names no dynamic loader for ${process.execPath}`)
+  const loader = await findDynamicLoader()
   const archives = [
     ...(await prepareImageArchives(directory, '')),
     ...STATIC_PODS.map((name) => packComponent(directory, { binary: join(components, name), loader }, findImage(name))),
