@@ -116,14 +116,25 @@ const DEFAULT_POOL_RULES: Rules = {
 
 const STATIC_POD_RULES: Rules = { cluster: [{ verbs: 'list watch', resources: 'pods' }], namespace: [] }
 
+const POD_MARKING_RULES: Rules = {
+  cluster: [{ verbs: 'patch', resources: 'pods/status' }],
+  namespace: [{ verbs: 'get', resources: 'pods/proxy' }],
+}
+
 /** Returns the permissions that a controller in `namespace` needs with the given flags. */
 export function listControllerPermissions(
   namespace: string,
-  flags: Readonly<{ 'webhook-secret': string; addresses: readonly string[]; 'watch-static-pods'?: boolean }>,
+  flags: Readonly<{
+    'webhook-secret': string
+    addresses: readonly string[]
+    'watch-static-pods'?: boolean
+    'dead-node-port'?: number | null
+  }>,
 ): readonly RequiredPermission[] {
   const optional = [
     ...(flags.addresses.length > 0 ? [DEFAULT_POOL_RULES] : []),
     ...(flags['watch-static-pods'] === false ? [] : [STATIC_POD_RULES]),
+    ...(flags['dead-node-port'] ? [POD_MARKING_RULES] : []),
   ]
   return expandRules([listCommonRules(namespace), listControllerRules(flags['webhook-secret']), ...optional], namespace)
 }

@@ -16,6 +16,13 @@ export const CONTROLLER_TOPICS = [
     passed: 'matches --addresses',
     failed: 'differs from --addresses',
   },
+  {
+    topic: 'deadNodes',
+    group: 'nodes',
+    subject: 'Pod marking',
+    passed: "a dead node's Pods would leave their Services",
+    failed: 'a node is silent or cannot be checked',
+  },
 ] as const
 
 export type ControllerTopic = (typeof CONTROLLER_TOPICS)[number]['topic']

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import { CONTROL_PLANE_CODES } from '../features/control-plane/codes.ts'
 import { DATA_PATH_PROBE_CODES } from '../features/data-path-probe/codes.ts'
+import { DEAD_NODE_CODES } from '../features/dead-nodes/codes.ts'
 import { FLEET_CODES } from '../features/fleet/codes.ts'
 import { FORWARDING_CODES } from '../features/forwarding/codes.ts'
 import { L2_PROBE_CODES } from '../features/l2-probe/codes.ts'
@@ -17,5 +18,6 @@ export const FEATURE_CODES = {
   ...L2_PROBE_CODES,
   ...DATA_PATH_PROBE_CODES,
   ...CONTROL_PLANE_CODES,
+  ...DEAD_NODE_CODES,
   ...FLEET_CODES,
 }

@@ -13,6 +13,7 @@ import { registerK8sClientMetrics } from '../../src/daemon/k8s-client-metrics.ts
 import type { DaemonName } from '../../src/daemon/lifecycle.ts'
 import { registerControlPlaneMetrics } from '../../src/features/control-plane/speaker/metrics.ts'
 import { registerDataPathMetrics } from '../../src/features/data-path-probe/speaker/setup.ts'
+import { registerDeadNodeMetrics } from '../../src/features/dead-nodes/controller/setup.ts'
 import { registerFleetMetrics } from '../../src/features/fleet/fleet-controller/metrics.ts'
 import { registerForwardingMetrics } from '../../src/features/forwarding/speaker/metrics.ts'
 import { registerL2ProbeMetrics } from '../../src/features/l2-probe/speaker/prober-setup.ts'
@@ -78,6 +79,7 @@ function listRegisteredMetrics(daemon: DaemonName | 'control-plane-speaker'): st
     })
     registerServiceMetrics(metrics, { isLeader: failIfCalled, services: { values: failIfCalled, get: failIfCalled } })
     registerWebhookMetrics(metrics, { expiresAtMs: failIfCalled })
+    registerDeadNodeMetrics(metrics, failIfCalled)
   } else {
     const stats = {
       getErrorCount: failIfCalled,

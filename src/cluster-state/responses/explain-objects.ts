@@ -294,7 +294,7 @@ function listFeatureSteps(node: string, isBgpOnly: boolean, { view, cluster }: E
   const layer2Features = isSelected && !isBgpOnly ? DIAGNOSTICS_FEATURES : []
   return [
     ...layer2Features.flatMap((feature) => feature.explainLayer2Node?.(state, cluster.speakers?.get(node)) ?? []),
-    ...DIAGNOSTICS_FEATURES.flatMap((feature) => feature.explainNode?.(state) ?? []),
+    ...DIAGNOSTICS_FEATURES.flatMap((feature) => feature.explainNode?.(state, view) ?? []),
   ]
 }
 

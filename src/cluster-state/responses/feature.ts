@@ -34,7 +34,7 @@ export type DiagnosticsFeature = FeatureChecks &
     /** Returns steps about a node that can announce on Layer 2. `state` is its speaker's report. */
     explainLayer2Node?(state: ConfigurationState, flags?: SpeakerFlags): readonly ExplainStep[]
     /** Returns steps about a node that can announce at all. They follow those about Layer 2. */
-    explainNode?(state: ConfigurationState): readonly ExplainStep[]
+    explainNode?(state: ConfigurationState, view: StatusSources['view']): readonly ExplainStep[]
     /** Returns steps about a pool. `ads` are its advertisements. */
     explainPool?(
       pool: Pool,

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import { CONTROL_PLANE_DIAGNOSTICS } from '../../features/control-plane/diagnostics.ts'
 import { DATA_PATH_PROBE_DIAGNOSTICS } from '../../features/data-path-probe/diagnostics.ts'
+import { DEAD_NODES_DIAGNOSTICS } from '../../features/dead-nodes/diagnostics.ts'
 import { FLEET_DIAGNOSTICS } from '../../features/fleet/diagnostics.ts'
 import { FORWARDING_DIAGNOSTICS } from '../../features/forwarding/diagnostics.ts'
 import { L2_PROBE_DIAGNOSTICS } from '../../features/l2-probe/diagnostics.ts'
@@ -14,6 +15,7 @@ import type { DiagnosticsFeature } from './feature.ts'
 export const DIAGNOSTICS_FEATURES: readonly DiagnosticsFeature[] = [
   L2_PROBE_DIAGNOSTICS,
   FORWARDING_DIAGNOSTICS,
+  DEAD_NODES_DIAGNOSTICS,
   RETRY_DIAGNOSTICS,
   RETURN_PATH_DIAGNOSTICS,
   DATA_PATH_PROBE_DIAGNOSTICS,

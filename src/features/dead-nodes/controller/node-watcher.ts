@@ -1,0 +1,222 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Probes all nodes, and marks the Pods of a dead one. Every replica does so, because the leader may be on that node. */
+import type { ReplicaContext } from '../../../controller/feature.ts'
+import { RetryErrorLogger } from '../../../daemon/retry-error-logger.ts'
+import type { ControllerFinding } from '../../../diagnostics/controller-findings.ts'
+import { KubeError } from '../../../kube/api.ts'
+import { EventRecorder } from '../../../kube/event-recorder.ts'
+import { runInBackground } from '../../../lib/background-task.ts'
+import { sleep } from '../../../lib/clock.ts'
+import type { Node } from '../../../model/node/node.ts'
+import { isSuspect, listFindings, type NodeState, type ProbeResult, recordRound } from '../node-state.ts'
+import { type Backends, hasCondition, type Pod, planWrites } from '../plan.ts'
+import { confirmSilence, listBackends, listPods, listSpeakers, reachSpeaker, toggleMark } from './requests.ts'
+
+type ProbedNode = Pick<Node, 'name' | 'addresses'>
+type NodeWatcherOptions = Omit<ReplicaContext, 'controller' | 'metrics'> &
+  Readonly<{
+    listNodes(): readonly ProbedNode[]
+    probe(node: ProbedNode): Promise<ProbeResult>
+    publish(findings: readonly ControllerFinding[]): void
+  }>
+
+const ROUND_MS = 500
+/** Large clusters get longer rounds, which limits a replica to 200 probes a second. */
+const ROUND_MS_PER_NODE = 5
+/** Rounds between two checks of a speaker, and between two reconciles while the probes show no change. */
+const CHECK_ROUNDS = 120
+const RESYNC_ROUNDS = 10
+const MAX_PARALLEL_REQUESTS = 8
+
+export class NodeWatcher {
+  /** The number of marks that this replica has set. */
+  markedPods = 0
+  readonly #options: NodeWatcherOptions
+  readonly #errorLog: RetryErrorLogger
+  readonly #events: EventRecorder
+  readonly #states = new Map<string, NodeState>()
+  readonly #runningTasks = new Set<string>()
+  #round = 0
+  #nextReconcileRound = 0
+  /** After this time, the results of the probes are outdated, because the process has stalled. */
+  #resultsExpireMs = 0
+
+  constructor(options: NodeWatcherOptions) {
+    const { api, clock, log } = options
+    this.#options = options
+    this.#errorLog = new RetryErrorLogger(log, 'failed to check the nodes or to mark their Pods')
+    this.#events = new EventRecorder({ clock, component: 'metallb-controller', host: '', send: api.request.bind(api) })
+  }
+
+  /** Runs rounds of probes until the signal aborts. No round waits for the API server. */
+  async run(): Promise<void> {
+    const { listNodes, probe, publish, clock, signal } = this.#options
+
+    for (; !signal.aborted; this.#round++) {
+      const nodes = listNodes()
+      const roundMs = Math.max(ROUND_MS, nodes.length * ROUND_MS_PER_NODE)
+      const roundEnd = sleep(clock, roundMs, signal)
+
+      const results = await Promise.all(nodes.map(async (node) => [node.name, await probe(node)] as const))
+      if (recordRound(this.#states, new Map(results))) this.#nextReconcileRound = 0
+      this.#resultsExpireMs = clock.monotonicMs() + 2 * roundMs
+
+      this.#startTask('checking the speakers', () => this.#checkSpeakers())
+      this.#startTask('marking Pods', () => this.#reconcile())
+      publish(listFindings(this.#states))
+      await roundEnd
+    }
+  }
+
+  /** Checks that the probes and the second opinion work, for the nodes that are due. */
+  async #checkSpeakers(): Promise<void> {
+    const due = this.#select(({ roundsUntilCheck }) => roundsUntilCheck <= 0)
+    if (due.size === 0) return
+
+    for (const state of due.values()) state.roundsUntilCheck = RESYNC_ROUNDS
+    const speakers = groupByNode(await listSpeakers(this.#options))
+    this.#errorLog.reset()
+
+    await this.#forEach(due, async ([node, state]) => {
+      const pods = speakers.get(node) ?? []
+      const isOpen = state.result === 'open'
+      const isReached = isOpen && pods[0] !== undefined && (await reachSpeaker(pods[0], this.#options))
+      // A node without a working speaker is not expected to answer.
+      const hasFailed = !isReached && (isOpen || pods.some(isReady))
+
+      state.isVerified ||= isReached
+      state.failedChecks = hasFailed ? state.failedChecks + 1 : 0
+      state.roundsUntilCheck = hasFailed ? Math.min(2 ** state.failedChecks, CHECK_ROUNDS) : CHECK_ROUNDS
+    })
+  }
+
+  async #reconcile(): Promise<void> {
+    const suspects = this.#select(isSuspect)
+    const hasNewSuspect = suspects.values().some(({ silentRounds }) => silentRounds < 2 * RESYNC_ROUNDS)
+    if (!hasNewSuspect && this.#round < this.#nextReconcileRound) return
+
+    this.#nextReconcileRound = this.#round + RESYNC_ROUNDS
+    const marked: Pod[] = []
+    if (suspects.size > 0) await this.#judge(suspects, marked)
+    await this.#updateMarks(marked)
+
+    await this.#forEach(Map.groupBy(marked, getNodeName), async ([name, { length }]) => {
+      const message = `marked ${length} of the Pods of node ${name} as not ready, because the node is silent`
+      this.#options.log.warn(message, {})
+      // The kubelet also uses the name as the UID, so `kubectl describe node` looks for it.
+      const object = { kind: 'Node', namespace: '', name }
+      await this.#events.write({ object, uid: name, type: 'Warning', reason: 'podsMarked', message })
+    })
+  }
+
+  /** Declares the suspects dead that the API server cannot reach either, and marks their speakers. */
+  async #judge(suspects: ReadonlyMap<string, NodeState>, marked: Pod[]): Promise<void> {
+    const speakers = await listSpeakers(this.#options)
+    const answering = this.#select(({ isVerified, result }) => isVerified && result === 'open')
+    const witnesses = speakers.filter((pod) => answering.has(getNodeName(pod)))
+    // The witness changes, so that a stalled one does not block the verdict.
+    const witness = witnesses[this.#round % witnesses.length]
+
+    await this.#forEach(suspects, async ([node, state]) => {
+      const pods = groupByNode(speakers).get(node)
+      const isConfirmed = witness && pods?.[0] && (await confirmSilence(pods[0], witness, this.#options))
+      if (!isConfirmed || !this.#isSilent(node)) return
+
+      for (const pod of pods.filter(isReady)) await this.#write(pod, marked)
+      state.verdict = 'dead'
+    })
+  }
+
+  /** Brings the marks of the nodes that were declared dead up to date. */
+  async #updateMarks(marked: Pod[]): Promise<void> {
+    const declared = this.#select(({ verdict }) => verdict === 'dead')
+    if (declared.size === 0) return
+
+    // This list must be read after the speakers were marked. See NodeRoles.
+    const speakers = await listSpeakers(this.#options)
+    const withReadySpeaker = new Set(speakers.filter(isReady).map(getNodeName))
+    const live = withReadySpeaker.intersection(this.#select(({ result }) => result !== 'timeout'))
+    const open = this.#select(({ result }) => result === 'open')
+    const returned = withReadySpeaker.union(open).intersection(declared)
+    const dead = new Set(declared.keys()).difference(returned)
+
+    const pods: Pod[] = []
+    const hasListed = await this.#forEach(declared.keys(), async (node) => {
+      pods.push(...(await listPods(node, this.#options)))
+    })
+
+    const backends: Backends[] = []
+    const namespaces = pods.filter((pod) => dead.has(getNodeName(pod))).map(({ metadata }) => metadata?.namespace)
+    await this.#forEach(new Set(namespaces), async (namespace) => {
+      backends.push(await listBackends(namespace, this.#options))
+    })
+
+    const writes = planWrites(pods, backends, { dead, live, returned })
+    const hasWritten = await this.#forEach(writes, (pod) => this.#write(pod, marked))
+    if (!hasListed || !hasWritten) return
+
+    for (const [node, state] of declared) {
+      if (!returned.has(node)) continue
+      state.verdict = open.has(node) ? 'none' : 'refuted'
+      this.#options.log.info(`node ${node} is alive, so its Pods are ready again`)
+    }
+  }
+
+  /** Toggles the mark of a Pod, and adds the Pod to `marked` if it got one. */
+  async #write(pod: Pod, marked: Pod[]): Promise<void> {
+    if (isReady(pod) && !this.#isSilent(getNodeName(pod))) return
+
+    const isWritten = await toggleMark(pod, this.#options)
+    if (!isWritten || !isReady(pod)) return
+
+    marked.push(pod)
+    this.markedPods++
+  }
+
+  #isSilent(node: string): boolean {
+    const { clock, signal } = this.#options
+    const isCurrent = clock.monotonicMs() < this.#resultsExpireMs && !signal.aborted
+    if (!isCurrent) this.#nextReconcileRound = 0
+    return isCurrent && this.#states.get(node)?.result === 'timeout'
+  }
+
+  #select(predicate: (state: NodeState) => boolean): ReadonlyMap<string, NodeState> {
+    return new Map(this.#states.entries().filter(([, state]) => predicate(state)))
+  }
+
+  /** Starts a task, unless it is still running. */
+  #startTask(name: string, task: () => Promise<void>): void {
+    if (this.#runningTasks.has(name)) return
+
+    this.#runningTasks.add(name)
+    const done = this.#forEach([name], task).then(() => this.#runningTasks.delete(name))
+    runInBackground(name, done)
+  }
+
+  /**
+   * Works on a few items at a time, in their order, and reports whether all succeeded. A failed request does not keep the
+   * other items from being tried, so one tenant's objects cannot block those of another.
+   */
+  async #forEach<T>(items: Iterable<T>, work: (item: T) => Promise<void>): Promise<boolean> {
+    const queue = Iterator.from(items)
+    let isComplete = true
+
+    const runWorker = async () => {
+      for (const item of queue) {
+        await work(item).catch((thrown: unknown) => {
+          if (!(thrown instanceof KubeError)) throw thrown
+          this.#errorLog.report(thrown)
+          this.#nextReconcileRound = 0
+          isComplete = false
+        })
+      }
+    }
+
+    await Promise.all(Array.from({ length: MAX_PARALLEL_REQUESTS }, runWorker))
+    return isComplete
+  }
+}
+
+const getNodeName = (pod: Pod) => pod.spec?.nodeName ?? ''
+const groupByNode = (pods: readonly Pod[]) => Map.groupBy(pods, getNodeName)
+const isReady = (pod: Pod) => hasCondition(pod, 'Ready')

@@ -1,0 +1,17 @@
+// SPDX-License-Identifier: Apache-2.0
+import type { DiagnosticsFeature } from '../../cluster-state/responses/feature.ts'
+import { buildFact } from '../../diagnostics/explain-response.ts'
+
+export const DEAD_NODES_DIAGNOSTICS: DiagnosticsFeature = {
+  explainNode({ node }, view) {
+    const findings = view.getFindings().find(({ topic }) => topic === 'deadNodes')?.findings
+    // A finding about this node says more. Without the controller's report, nothing is known.
+    if (findings?.some(({ concerns }) => concerns?.includes(`Node ${node}`)) || view.unreadable?.ControllerReport)
+      return []
+
+    const text = findings
+      ? 'if this node dies, its Pods that have a substitute leave their Services within seconds'
+      : 'if this node dies, its Pods stay in their Services for about 50 s (to shorten that, set the Helm value controller.markDeadNodePods=true)'
+    return [{ title: 'Pods', facts: [buildFact('note', text)] }]
+  },
+}
