@@ -84,7 +84,7 @@ bench-failover: packages-integration native image ## Measure what a client sees 
 	@tools/third-party/build-kubernetes node >/dev/null
 	@tools/third-party/build-helm >/dev/null
 	@tools/test/build-test-programs
-	@node test/bench/client-failover/run.ts $(BENCH)
+	@node test/bench/client-failover/$(if $(filter leader-loss,$(BENCH)),leader-loss.ts,run.ts $(BENCH))
 
 bench-fleet: packages-integration native ## Measure what a client sees when one of two clusters fails
 	@tools/third-party/build-kubernetes >/dev/null

@@ -36,7 +36,7 @@ let nextHostNumber = 20
  * conntrack entries of earlier events.
  */
 export async function startClient(
-  { nodes }: E2eCluster,
+  { nodes }: Pick<E2eCluster, 'nodes'>,
   { gateway, sysctls = {}, ...traffic }: ClientOptions,
 ): Promise<RunningClient> {
   const number = nextHostNumber++

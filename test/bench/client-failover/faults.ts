@@ -20,7 +20,7 @@ const FALSE_ALARM_MS = 10_000
 const POD_ROUTES_DELAY_MS = 15_000
 
 /** Turns the victim off without warning. */
-export async function cutPower({ victim }: BenchCluster): Promise<number> {
+export async function cutPower({ victim }: Pick<BenchCluster, 'victim'>): Promise<number> {
   const startMs = await runTimedScript(`ip link set ${victim.name} down`)
   await victim.powerOff()
   return startMs

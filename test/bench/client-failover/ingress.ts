@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Causes the events of the benchmark that has an ingress controller. Its addresses are announced on Layer 2. */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { findAddressesWonBy, WORKLOADS, waitForRollout } from '../../e2e/lifecycle/fixture.ts'
+import { applyObjects, findAddressesWonBy, WORKLOADS, waitForRollout } from '../../e2e/lifecycle/fixture.ts'
 import { buildMetallbObject } from '../../framework/apiserver/object-builders.ts'
 import { type BenchCluster, waitForAnnouncers } from './cluster.ts'
 import {
@@ -17,7 +17,7 @@ import {
 import { type OptInEvent, observeEvent, UPGRADE_TRAFFIC } from './opt-in-event.ts'
 import { INGRESS_SERIES } from './opt-in-figures.ts'
 import type { BenchProtocol } from './protocol.ts'
-import { deployTraefik, installTraefik, TRAEFIK_SELECTORS, waitForTraefik } from './traefik.ts'
+import { buildTraefikObjects, installTraefik, TRAEFIK_SELECTORS, TRAEFIK_WORKLOADS, waitForBackends } from './traefik.ts'
 import { upgradeSpeakers, waitForOneSpeakerPerNode } from './upgrade.ts'
 
 const NODES = ['node-1', 'node-2', 'node-3']
@@ -61,7 +61,7 @@ export const INGRESS: BenchProtocol = {
   keepsFirstSpeakers: true,
   install: installTraefik,
   async prepare(cluster) {
-    await deployTraefik(cluster)
+    await applyObjects(cluster, ...(await buildTraefikObjects(cluster.victim.name)))
     return EVENTS.map((event) => ({
       name: event.name,
       async measure() {
@@ -86,7 +86,8 @@ async function waitUntilHealthy(cluster: BenchCluster): Promise<void> {
   await waitForRollout(cluster, WORKLOADS.controller)
   await waitForOneSpeakerPerNode(cluster)
   await waitForAnnouncers(cluster, SERVICES)
-  await waitForTraefik(
+  for (const workload of TRAEFIK_WORKLOADS) await waitForRollout(cluster, [workload])
+  await waitForBackends(
     cluster,
     INGRESS_SERVICES.map(({ ip }) => ip),
   )

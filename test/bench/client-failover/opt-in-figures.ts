@@ -23,7 +23,7 @@ export type OptInEventResult = Readonly<{
 /** The Services of the ingress controller. Only that of `loses-replica` has a Pod on the victim. */
 export const INGRESS_SERIES = { stays: 'address-stays', moves: 'address-moves', losesReplica: 'loses-replica' }
 
-const OUTAGE_WINDOW_MS = 60_000
+export const OUTAGE_WINDOW_MS = 60_000
 const MAX_AFFECTED_PERCENT = 3
 /** Without the agent, an address moves only after the grace period. */
 const MAX_AFFECTED_PERCENT_WITH_SLOW_MOVE = 10

@@ -44,6 +44,7 @@ const PROTOCOLS = [LAYER2, BGP, INGRESS]
 
 const USAGE = `usage: make bench-failover BENCH="[PROTOCOL] [VARIANT] [EVENT...] [--iptables] [--set KEY=VALUE]"
        make bench-failover BENCH="[PROTOCOL] --record"
+       make bench-failover BENCH=leader-loss
   PROTOCOL    ${PROTOCOLS.map(({ name }) => name).join(', ')} (default: each that has the events)
   VARIANT     ${VARIANTS.map(({ name }) => name).join(', ')} (default: each that the protocol has)
 ${PROTOCOLS.map((protocol) => `  EVENT       of ${protocol.name}: ${listEvents(protocol).join(', ')}`).join('\n')}

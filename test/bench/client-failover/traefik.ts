@@ -3,13 +3,15 @@
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { join } from 'node:path'
-import { applyObjects, retry, waitForRollout } from '../../e2e/lifecycle/fixture.ts'
+import { retry } from '../../e2e/lifecycle/fixture.ts'
 import type { Manifest } from '../../framework/apiserver/api-client.ts'
 import { findDynamicLoader, PAUSE_IMAGE, WEB_IMAGE } from '../../framework/cluster/images.ts'
 import { type BenchCluster, ECHO_PORT } from './cluster.ts'
 
 /** A Service selects either all of Traefik's Pods, or only those on the nodes that no fault hits. */
 export const TRAEFIK_SELECTORS = { all: { app: 'traefik' }, survivors: { app: 'traefik', nodes: 'survivors' } }
+/** The arguments with which kubectl finds each workload. */
+export const TRAEFIK_WORKLOADS = ['daemonset/web', 'daemonset/traefik-victim', 'daemonset/traefik-survivors']
 
 const INSTALLER = join(import.meta.dirname, '../../../tools/third-party/install-traefik')
 const METADATA = { name: 'traefik', namespace: 'default' }
@@ -68,8 +70,8 @@ export function installTraefik(): void {
   process.env['TRAEFIK_BINARY'] = join(directory.trim(), 'traefik')
 }
 
-/** Creates Traefik, the Ingress and its backends, and does not wait for their Pods. */
-export async function deployTraefik(cluster: BenchCluster): Promise<void> {
+/** Returns Traefik, the Ingress and its backends. `victim` is the name of the node that the faults hit. */
+export async function buildTraefikObjects(victim: string): Promise<readonly Manifest[]> {
   const binary = process.env['TRAEFIK_BINARY'] ?? assert.fail('Traefik was not installed')
   const loader = await findDynamicLoader()
   // The binary has over 250 MB, so the Pods mount it, and the nodes need not unpack an image each.
@@ -89,22 +91,21 @@ export async function deployTraefik(cluster: BenchCluster): Promise<void> {
   const volumes = files.map(([name, path]) => ({ name, hostPath: { path } }))
 
   const daemonSets = Object.entries({ victim: 'In', survivors: 'NotIn' }).map(([nodes, operator]) => {
-    const matchExpressions = [{ key: 'kubernetes.io/hostname', operator, values: [cluster.victim.name] }]
+    const matchExpressions = [{ key: 'kubernetes.io/hostname', operator, values: [victim] }]
     const nodeAffinity = {
       requiredDuringSchedulingIgnoredDuringExecution: { nodeSelectorTerms: [{ matchExpressions }] },
     }
     const pod = { serviceAccountName: 'traefik', affinity: { nodeAffinity }, containers: [container], volumes }
     return buildDaemonSet(`traefik-${nodes}`, { app: 'traefik', nodes }, pod)
   })
-  await applyObjects(cluster, ...PERMISSIONS, ...BACKENDS, ...daemonSets)
+  return [...PERMISSIONS, ...BACKENDS, ...daemonSets]
 }
 
-/** Waits until all Pods are ready, and the backend of every node has answered at each of the addresses. */
-export async function waitForTraefik(cluster: BenchCluster, ips: readonly string[]): Promise<void> {
-  for (const name of ['web', 'traefik-victim', 'traefik-survivors']) {
-    await waitForRollout(cluster, [`daemonset/${name}`])
-  }
-
+/** Waits until the backend of every node has answered at each of the addresses. */
+export async function waitForBackends(
+  cluster: Pick<BenchCluster, 'nodes' | 'client'>,
+  ips: readonly string[],
+): Promise<void> {
   for (const ip of ips) {
     // Each Traefik takes the backends in turn, so one of them must get to all of them within this many requests.
     const urls = Array.from({ length: cluster.nodes.length ** 2 }, () => `http://${ip}/`)
