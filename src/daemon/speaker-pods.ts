@@ -74,14 +74,14 @@ export function isStandby(pod: Json<V1Pod>, pods: readonly Json<V1Pod>[]): boole
 }
 
 /** Returns the other Pods of the revision of `pod` that have taken over their nodes, or have no predecessor. */
-export function listPlacedPeers(pod: Json<V1Pod>, pods: readonly Json<V1Pod>[]): readonly Json<V1Pod>[] {
+export function listActivePodsOfRevision(pod: Json<V1Pod>, pods: readonly Json<V1Pod>[]): readonly Json<V1Pod>[] {
   const peers = pods.filter((other) => other !== pod && getRevision(other) === getRevision(pod))
   return peers.filter((other) => !isStandby(other, pods))
 }
 
 /** Returns whether a Pod is a standby that holds back because its revision has failed on another node. */
 export function isHeldStandby(pod: Json<V1Pod>, pods: readonly Json<V1Pod>[]): boolean {
-  return isStandby(pod, pods) && !listPlacedPeers(pod, pods).every(isPodReady)
+  return isStandby(pod, pods) && !listActivePodsOfRevision(pod, pods).every(isPodReady)
 }
 
 function getRevision(pod: Json<V1Pod>): string | undefined {

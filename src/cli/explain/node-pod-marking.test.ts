@@ -25,19 +25,19 @@ const CASES: readonly Case[] = [
   {
     name: 'report marked Pods',
     state: { ...HEALTHY, result: 'timeout', verdict: 'dead' },
-    expected: /node node-1 is silent, so those of its Pods that have a substitute are marked as not ready/i,
+    expected: /node node-1 is silent, so its Pods are marked as not ready/i,
     codes: ['podsMarked'],
   },
   {
     name: 'report a probe that a NetworkPolicy rejects',
     state: { ...HEALTHY, result: 'refused', failedChecks: 5 },
-    expected: /may not be marked if it dies: the controller cannot reach its speaker's memberlist port over TCP/,
+    expected: /might not be marked if it dies: the controller cannot reach its speaker's memberlist port over TCP/,
     codes: ['podMarkingBlocked'],
   },
   {
     name: 'report a blocked second opinion',
     state: { ...HEALTHY, failedChecks: 5 },
-    expected: /may not be marked if it dies: the API server cannot reach its speaker's HTTPS port/,
+    expected: /might not be marked if it dies: the API server cannot reach its speaker's HTTPS port/,
     codes: ['podMarkingBlocked'],
   },
 ]

@@ -10,7 +10,7 @@ export const DEAD_NODES_DIAGNOSTICS: DiagnosticsFeature = {
       return []
 
     const text = findings
-      ? 'if this node dies, its Pods that have a substitute leave their Services within seconds'
+      ? 'if this node dies, its Pods leave their Services within seconds, where another node serves them'
       : 'if this node dies, its Pods stay in their Services for about 50 s (to shorten that, set the Helm value controller.markDeadNodePods=true)'
     return [{ title: 'Pods', facts: [buildFact('note', text)] }]
   },

@@ -14,13 +14,13 @@ export type NodeState = {
   /** How often in a row they have failed to, and when that is checked again. */
   failedChecks: number
   roundsUntilCheck: number
-  /** A verdict is `refuted` if the marks were removed although the node is still silent, as a live kubelet does. */
+  /** `refuted` means that the node is still silent, but its kubelet has removed the speaker's mark, and so is alive. */
   verdict: 'none' | 'dead' | 'refuted'
 }
 
 const SUSPECT_ROUNDS = 3
-/** A speaker that restarts fails fewer checks. */
-const REPORTED_FAILED_CHECKS = 5
+/** A finding needs this many failures in a row, so that a speaker's restart causes none. */
+const MIN_FAILED_CHECKS = 5
 
 /** Applies a round of probes to `states`, and reports whether a result differs from that of the round before. */
 export function recordRound(states: Map<string, NodeState>, results: ReadonlyMap<string, ProbeResult>): boolean {
@@ -28,7 +28,7 @@ export function recordRound(states: Map<string, NodeState>, results: ReadonlyMap
 
   // If most nodes are silent, this replica's own network is probably at fault.
   const verified = [...results].filter(([node]) => states.get(node)?.isVerified)
-  const hasWitnesses = 2 * verified.filter(([, result]) => result !== 'timeout').length >= verified.length
+  const hasHalfAnswered = 2 * verified.filter(([, result]) => result !== 'timeout').length >= verified.length
 
   let hasChanged = false
   for (const [node, result] of results) {
@@ -45,7 +45,7 @@ export function recordRound(states: Map<string, NodeState>, results: ReadonlyMap
 
     // A speaker that has just started is checked at once, so that its first TLS handshake delays no second opinion.
     state.roundsUntilCheck = result === 'open' && state.result !== 'open' ? 0 : state.roundsUntilCheck - 1
-    state.silentRounds = result === 'timeout' && hasWitnesses ? state.silentRounds + 1 : 0
+    state.silentRounds = result === 'timeout' && hasHalfAnswered ? state.silentRounds + 1 : 0
     state.result = result
 
     // A node that refuses the probe may have rebooted. Only its kubelet knows which Pods still run, and removes the marks.
@@ -64,16 +64,16 @@ export function listFindings(states: ReadonlyMap<string, NodeState>): readonly C
   return [...states].flatMap(([node, { verdict, failedChecks, result }]) => {
     const concerns = [`Node ${node}` as const]
     if (verdict === 'dead') {
-      const message = `node ${node} is silent, so those of its Pods that have a substitute are marked as not ready`
+      const message = `node ${node} is silent, so its Pods are marked as not ready where another node serves their Services`
       return createFinding('podsMarked', message, { concerns })
     }
-    if (failedChecks < REPORTED_FAILED_CHECKS) return []
+    if (failedChecks < MIN_FAILED_CHECKS) return []
 
     const cause =
       result === 'open'
         ? "the API server cannot reach its speaker's HTTPS port"
         : "the controller cannot reach its speaker's memberlist port over TCP"
-    const message = `the Pods of node ${node} may not be marked if it dies: ${cause}`
+    const message = `the Pods of node ${node} might not be marked if it dies: ${cause}`
     const fix = 'Allow this connection in the firewalls and NetworkPolicies.'
     return createFinding('podMarkingBlocked', message, { concerns, fix })
   })

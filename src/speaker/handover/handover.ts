@@ -24,7 +24,7 @@ const ECHO_TIMEOUT_MS = 1000
 /** How long the old speaker keeps replying to ARP and NDP. The peers wait at least as long for its successor. */
 const SUCCESSOR_START_MS = 4000
 const POLL_INTERVAL_MS = 1000
-/** How long a speaker without a valid ConfigurationState must stay ready. Its readiness probe fails sooner. */
+/** How long the updated speakers on other nodes must stay ready if they have no valid ConfigurationState. */
 const PROBATION_MS = 45_000
 
 type HandoverDaemon = Pick<DaemonContext, 'clock' | 'directory' | 'exposed' | 'readiness' | 'log' | 'stopped'>
@@ -55,6 +55,8 @@ export class Handover {
     // A container that restarts after it has worked must not wait for the API server.
     if (this.#markerPath && existsSync(this.#markerPath)) return source
 
+    // Without the API server, a listener on the memberlist's port reveals a predecessor. The rollout cannot be verified
+    // then, so it counts as failing.
     const readState = async () => (await readRollout()) ?? ((await isListening(this.#bind)) ? 'failing' : 'alone')
     if ((await readState()) === 'alone') return source
 
@@ -128,11 +130,11 @@ export class Handover {
       if (state === 'working' || clock.monotonicMs() - failedAtMs > PROBATION_MS) {
         // The startup probe asks the admin socket. The readiness probe reaches this speaker only if its port was free.
         exposed.adminHandlers = {
-          state: getNothing,
-          plan: getNothing,
-          peers: getNothing,
-          members: getNothing,
-          history: getNothing,
+          state: getEmptyResponse,
+          plan: getEmptyResponse,
+          peers: getEmptyResponse,
+          members: getEmptyResponse,
+          history: getEmptyResponse,
         }
         readiness.markReady('objects')
       }
@@ -148,7 +150,7 @@ export function replyForSuccessor(responder: { heartbeat(ms: number): void; clos
   clock.after(SUCCESSOR_START_MS, () => responder.close())
 }
 
-function getNothing() {
+function getEmptyResponse() {
   return {}
 }
 

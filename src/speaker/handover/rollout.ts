@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Decides from the Pods of a rollout whether a new speaker must stand by, and whether it may replace the old one. */
 import type { V1Pod } from '@kubernetes/client-node'
-import { findPredecessor, listPlacedPeers } from '../../daemon/speaker-pods.ts'
+import { findPredecessor, listActivePodsOfRevision } from '../../daemon/speaker-pods.ts'
 import { isPodReady, type Json } from '../../lib/kube-json.ts'
 
 /**
@@ -27,7 +27,7 @@ export function assessRollout(
   if (!own || !findPredecessor(own, pods)) return 'alone'
 
   // Other standbys do not count, or two of them could wait for each other.
-  const placed = listPlacedPeers(own, pods)
-  if (!placed.every(isPodReady)) return 'failing'
-  return placed.every((pod) => verified.has(pod.metadata?.uid)) ? 'working' : 'unverified'
+  const updated = listActivePodsOfRevision(own, pods)
+  if (!updated.every(isPodReady)) return 'failing'
+  return updated.every((pod) => verified.has(pod.metadata?.uid)) ? 'working' : 'unverified'
 }

@@ -23,9 +23,13 @@ type NodeWatcherOptions = Omit<ReplicaContext, 'controller' | 'metrics'> &
 const ROUND_MS = 500
 /** Large clusters get longer rounds, which limits a replica to 200 probes a second. */
 const ROUND_MS_PER_NODE = 5
-/** Rounds between two checks of a speaker, and between two reconciles while the probes show no change. */
+/** Rounds between two checks of a speaker, and until a check is repeated after an error of the API server. */
 const CHECK_ROUNDS = 120
+const CHECK_RETRY_ROUNDS = 10
+/** Rounds between two reconciles while the probes show no change. */
 const RESYNC_ROUNDS = 10
+/** Until a suspect has been silent for this many rounds, the second opinion is requested in every round. */
+const NEW_SUSPECT_ROUNDS = 20
 const MAX_PARALLEL_REQUESTS = 8
 
 export class NodeWatcher {
@@ -70,10 +74,10 @@ export class NodeWatcher {
 
   /** Checks that the probes and the second opinion work, for the nodes that are due. */
   async #checkSpeakers(): Promise<void> {
-    const due = this.#select(({ roundsUntilCheck }) => roundsUntilCheck <= 0)
+    const due = this.#filterNodes(({ roundsUntilCheck }) => roundsUntilCheck <= 0)
     if (due.size === 0) return
 
-    for (const state of due.values()) state.roundsUntilCheck = RESYNC_ROUNDS
+    for (const state of due.values()) state.roundsUntilCheck = CHECK_RETRY_ROUNDS
     const speakers = groupByNode(await listSpeakers(this.#options))
     this.#errorLog.reset()
 
@@ -91,17 +95,17 @@ export class NodeWatcher {
   }
 
   async #reconcile(): Promise<void> {
-    const suspects = this.#select(isSuspect)
-    const hasNewSuspect = suspects.values().some(({ silentRounds }) => silentRounds < 2 * RESYNC_ROUNDS)
+    const suspects = this.#filterNodes(isSuspect)
+    const hasNewSuspect = suspects.values().some(({ silentRounds }) => silentRounds < NEW_SUSPECT_ROUNDS)
     if (!hasNewSuspect && this.#round < this.#nextReconcileRound) return
 
     this.#nextReconcileRound = this.#round + RESYNC_ROUNDS
     const marked: Pod[] = []
-    if (suspects.size > 0) await this.#judge(suspects, marked)
+    if (suspects.size > 0) await this.#confirmSuspects(suspects, marked)
     await this.#updateMarks(marked)
 
-    await this.#forEach(Map.groupBy(marked, getNodeName), async ([name, { length }]) => {
-      const message = `marked ${length} of the Pods of node ${name} as not ready, because the node is silent`
+    await this.#forEach(groupByNode(marked), async ([name, pods]) => {
+      const message = `marked ${pods.length} of the Pods of node ${name} as not ready, because the node is silent`
       this.#options.log.warn(message, {})
       // The kubelet also uses the name as the UID, so `kubectl describe node` looks for it.
       const object = { kind: 'Node', namespace: '', name }
@@ -110,15 +114,16 @@ export class NodeWatcher {
   }
 
   /** Declares the suspects dead that the API server cannot reach either, and marks their speakers. */
-  async #judge(suspects: ReadonlyMap<string, NodeState>, marked: Pod[]): Promise<void> {
+  async #confirmSuspects(suspects: ReadonlyMap<string, NodeState>, marked: Pod[]): Promise<void> {
     const speakers = await listSpeakers(this.#options)
-    const answering = this.#select(({ isVerified, result }) => isVerified && result === 'open')
+    const speakersByNode = groupByNode(speakers)
+    const answering = this.#filterNodes(({ isVerified, result }) => isVerified && result === 'open')
     const witnesses = speakers.filter((pod) => answering.has(getNodeName(pod)))
     // The witness changes, so that a stalled one does not block the verdict.
     const witness = witnesses[this.#round % witnesses.length]
 
     await this.#forEach(suspects, async ([node, state]) => {
-      const pods = groupByNode(speakers).get(node)
+      const pods = speakersByNode.get(node)
       const isConfirmed = witness && pods?.[0] && (await confirmSilence(pods[0], witness, this.#options))
       if (!isConfirmed || !this.#isSilent(node)) return
 
@@ -129,14 +134,14 @@ export class NodeWatcher {
 
   /** Brings the marks of the nodes that were declared dead up to date. */
   async #updateMarks(marked: Pod[]): Promise<void> {
-    const declared = this.#select(({ verdict }) => verdict === 'dead')
+    const declared = this.#filterNodes(({ verdict }) => verdict === 'dead')
     if (declared.size === 0) return
 
     // This list must be read after the speakers were marked. See NodeRoles.
     const speakers = await listSpeakers(this.#options)
     const withReadySpeaker = new Set(speakers.filter(isReady).map(getNodeName))
-    const live = withReadySpeaker.intersection(this.#select(({ result }) => result !== 'timeout'))
-    const open = this.#select(({ result }) => result === 'open')
+    const live = withReadySpeaker.intersection(this.#filterNodes(({ result }) => result !== 'timeout'))
+    const open = this.#filterNodes(({ result }) => result === 'open')
     const returned = withReadySpeaker.union(open).intersection(declared)
     const dead = new Set(declared.keys()).difference(returned)
 
@@ -158,7 +163,7 @@ export class NodeWatcher {
     for (const [node, state] of declared) {
       if (!returned.has(node)) continue
       state.verdict = open.has(node) ? 'none' : 'refuted'
-      this.#options.log.info(`node ${node} is alive, so its Pods are ready again`)
+      this.#options.log.info(`node ${node} is alive, so it no longer counts as dead`)
     }
   }
 
@@ -180,7 +185,7 @@ export class NodeWatcher {
     return isCurrent && this.#states.get(node)?.result === 'timeout'
   }
 
-  #select(predicate: (state: NodeState) => boolean): ReadonlyMap<string, NodeState> {
+  #filterNodes(predicate: (state: NodeState) => boolean): ReadonlyMap<string, NodeState> {
     return new Map(this.#states.entries().filter(([, state]) => predicate(state)))
   }
 

@@ -51,8 +51,9 @@ export function reachSpeaker(
 }
 
 /**
- * Asks for a second opinion: the API server must reach the witness, and hear nothing from the suspect in three times as
- * long. An error is not silence, because the suspect's kernel may have refused the connection. Never throws.
+ * Asks for a second opinion. The API server must reach the witness, which is another node's speaker. The suspect must
+ * then stay silent for twice as long as that took. An error is not silence, because the suspect's kernel may have
+ * refused the connection. Never throws.
  */
 export async function confirmSilence(suspect: Pod, witness: Pod, context: RequestContext): Promise<boolean> {
   const { clock } = context
