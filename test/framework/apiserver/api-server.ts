@@ -45,8 +45,8 @@ export type ApiServerOptions = Readonly<{
   wrapperCommand?: readonly string[]
 }>
 
-/** Allows for a busy machine. Startup takes 3 s on an idle one. */
-const READY_TIMEOUT_MS = 60_000
+/** Allows for a busy machine, or for an emulator. Startup takes 3 s on an idle machine. */
+const READY_TIMEOUT_MS = process.env['METALLB_EMULATED'] ? 400_000 : 60_000
 const POLL_INTERVAL_MS = 25
 /**
  * Delays Go's garbage collection until new allocations are four times the live heap, which cuts startup CPU time by a
