@@ -17,7 +17,13 @@ import {
 import { type OptInEvent, observeEvent, UPGRADE_TRAFFIC } from './opt-in-event.ts'
 import { INGRESS_SERIES } from './opt-in-figures.ts'
 import type { BenchProtocol } from './protocol.ts'
-import { buildTraefikObjects, installTraefik, TRAEFIK_SELECTORS, TRAEFIK_WORKLOADS, waitForBackends } from './traefik.ts'
+import {
+  buildTraefikObjects,
+  installTraefik,
+  TRAEFIK_SELECTORS,
+  TRAEFIK_WORKLOADS,
+  waitForBackends,
+} from './traefik.ts'
 import { upgradeSpeakers, waitForOneSpeakerPerNode } from './upgrade.ts'
 
 const NODES = ['node-1', 'node-2', 'node-3']
