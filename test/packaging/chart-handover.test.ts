@@ -37,6 +37,17 @@ test('with speaker.handover, the DaemonSet surges, and only an init container de
   assert.ok(listNames(speaker.env).includes('METALLB_HANDOVER'))
 })
 
+test('with speaker.handover, the startup probe gets more time under a low CPU limit', () => {
+  const renderTimeout = (values: string) => {
+    const { template } = renderSpec(`speaker: {handover: true, ${values}}`, 'DaemonSet')
+    return template.spec.containers[0].startupProbe.timeoutSeconds
+  }
+
+  assert.equal(renderTimeout(''), 10)
+  assert.equal(renderTimeout('resources: {limits: {cpu: 25m}}'), 80)
+  assert.equal(renderTimeout('startupProbe: {timeoutSeconds: 30}'), 30)
+})
+
 test('with speaker.handover, maxUnavailable becomes maxSurge', () => {
   const values = 'speaker: {handover: true, updateStrategy: {rollingUpdate: {maxUnavailable: 10%}}}'
   assert.deepEqual(renderSpec(values, 'DaemonSet').updateStrategy.rollingUpdate, { maxUnavailable: 0, maxSurge: '10%' })

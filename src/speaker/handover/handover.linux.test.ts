@@ -14,7 +14,7 @@ import type { ObjectSource } from '../../lib/kube-object.ts'
 import { createLog } from '../../lib/log.ts'
 import { ReadinessChecks } from '../../server/readiness.ts'
 import { prepareRunDirectory } from '../../server/run-directory.ts'
-import { Handover } from './handover.ts'
+import { Handover, replyForSuccessor } from './handover.ts'
 import type { RolloutState } from './rollout.ts'
 
 const ADDRESS = '127.0.0.1'
@@ -141,6 +141,16 @@ test('a speaker leaves as usual if its standby is too slow to answer', async (t)
   })
   await old.clock.advance(1000)
   assert.equal(await confirming, false)
+})
+
+test('a stopped speaker still replies 4 s after a release that a slow API server has delayed by 3 s', async () => {
+  const clock = new SimClock()
+  const responder = { replyMs: 0, isClosed: false }
+
+  replyForSuccessor({ heartbeat: (ms) => (responder.replyMs = ms), close: () => (responder.isClosed = true) }, clock)
+  await clock.advance(7000)
+
+  assert.ok(responder.replyMs >= 7000 && !responder.isClosed)
 })
 
 test('a standby that is stopped does not take over', async (t) => {

@@ -17,13 +17,14 @@ import { createSeededRandomInt } from '../../framework/seeded-random.ts'
 import type { HistoryContext } from './history.ts'
 
 export type DeadNodesSetup = Readonly<{ nodeCount: number; latencyMs: number }>
-type SimPod = { name: string; node: string; owner: string; ready: true | string; version: number }
+type SimPod = { name: string; node: string; owner: string; ready: true | string; version: number; revision?: number }
 type SimService = Readonly<{ name: string; pods: readonly SimPod[]; spec?: object }>
 
 const KUBELET_SYNC_MS = 10_000
 const SLICE_LAG_MS = 200
 const PROBE_TIMEOUT_MS = 300
 const FIRST_HANDSHAKE_MS = 1500
+const SLOW_LIST_MS = 3000
 const NEVER = new Promise<never>(() => {})
 
 export class DeadNodesCluster {
@@ -77,7 +78,7 @@ export class DeadNodesCluster {
 
   /**
    * Applies conditions for a while. They are `node0 is cut off`, `node0 has no speaker`, `replica 0 misses node1`,
-   * `API server 0 misses node1`, `replica 0 stalls` and `the API servers stall`.
+   * `API server 0 misses node1`, `replica 0 stalls`, `the API servers stall` and `Pods are listed slowly`.
    */
   async impose(conditions: readonly string[], durationMs: number): Promise<void> {
     this.context.note(`begins: ${conditions.join(', ')}`)
@@ -90,6 +91,10 @@ export class DeadNodesCluster {
     await sleep(this.context.clock, durationMs)
     for (const condition of conditions) this.#conditions.splice(this.#conditions.indexOf(condition), 1)
     this.context.note(`ends: ${conditions.join(', ')}`)
+  }
+
+  getPod(name: string): SimPod {
+    return this.pods.find((pod) => pod.name === name) ?? assert.fail(`there is no Pod ${name}`)
   }
 
   listMarked(): string[] {
@@ -178,6 +183,8 @@ export class DeadNodesCluster {
     if (path.endsWith('/services')) return { items: this.#backends.services }
     if (path.endsWith('/endpointslices')) return { items: this.#backends.slices }
 
+    if (query?.['fieldSelector'] && this.#has('Pods are listed slowly')) await sleep(clock, SLOW_LIST_MS)
+
     const isSelected = ({ name, node }: SimPod) =>
       query?.['labelSelector'] ? name.startsWith('speaker-') : query?.['fieldSelector'] === `spec.nodeName=${node}`
     return { items: this.pods.filter(isSelected).map(renderPod) }
@@ -238,7 +245,9 @@ export class DeadNodesCluster {
   }
 }
 
-function renderPod({ name, node, owner, ready, version }: SimPod) {
+function renderPod({ name, node, owner, ready, version, revision = 1 }: SimPod) {
   const pod = buildWorkloadPod(name, node, { owner, ready })
-  return { ...pod, metadata: { ...pod.metadata, resourceVersion: String(version) } }
+  const labels = { 'controller-revision-hash': String(revision) }
+  const creationTimestamp = `2027-01-0${revision}T00:00:00Z`
+  return { ...pod, metadata: { ...pod.metadata, labels, creationTimestamp, resourceVersion: String(version) } }
 }

@@ -84,9 +84,7 @@ test('a mark is removed when its substitute stops being ready', async () => {
   await clock.advance(3000)
   assert.equal(listMarked('web-node2-node3').length, 1)
 
-  const substitute = cluster.pods.find(({ name }) => name === 'web-node2-node3-on-node3')
-  assert.ok(substitute)
-  cluster.setReady(substitute, 'ContainersNotReady')
+  cluster.setReady(cluster.getPod('web-node2-node3-on-node3'), 'ContainersNotReady')
   await clock.advance(6000)
 
   assert.deepEqual(listMarked('web-node2-node3'), [])
@@ -122,6 +120,54 @@ test('a Pod is marked only once if its kubelet is alive behind a new firewall', 
   assert.deepEqual(listMarks(), [...new Set(listMarks())])
   assert.ok(listMarks().includes('speaker-node2 is marked'))
   assert.deepEqual(cluster.listMarked(), [])
+})
+
+// Kubernetes replaces a DaemonSet's outdated Pod as soon as it is not ready, regardless of maxUnavailable.
+test('a speaker is not marked while a newer revision fails on another node', async () => {
+  const { cluster, clock, impose, listMarks, listMarked } = await start()
+  const updated = cluster.getPod('speaker-node3')
+  updated.revision = 2
+  cluster.setReady(updated, 'ContainersNotReady')
+
+  impose(['node2 is cut off'])
+  await clock.advance(5000)
+  assert.deepEqual(listMarks(), [])
+
+  cluster.setReady(updated, true)
+  await clock.advance(2000)
+  assert.deepEqual(listMarked('web'), ['web-on-node2'])
+})
+
+test("a dead node's Pods are marked although its speaker's Pod changes during the second opinion", async () => {
+  const { cluster, clock, impose, listMarked } = await start()
+
+  impose(['node2 is cut off'])
+  for (let step = 0; step < 30; step++) {
+    cluster.getPod('speaker-node2').version++
+    await clock.advance(100)
+  }
+  await clock.advance(2000)
+
+  assert.deepEqual(listMarked('web'), ['web-on-node2'])
+})
+
+test("a dead node's Pods are marked although listing them takes seconds", async () => {
+  const { clock, impose, listMarked } = await start()
+
+  impose(['node2 is cut off', 'Pods are listed slowly'])
+  await clock.advance(7000)
+
+  assert.deepEqual(listMarked('web'), ['web-on-node2'])
+})
+
+test("a node that still runs MetalLB's speaker causes no finding", async () => {
+  const { cluster, clock, listFindings } = await start()
+  cluster.getPod('speaker-node2').name = 'upstream-speaker'
+
+  cluster.startReplica(0)
+  await clock.advance(60_000)
+
+  assert.deepEqual(listFindings(), [])
 })
 
 test('no mark remains after both replicas have gone for good', async () => {
