@@ -62,7 +62,7 @@ export function findPredecessor(pod: Json<V1Pod>, pods: readonly Json<V1Pod>[]):
     (other) =>
       other.spec?.nodeName === pod.spec?.nodeName &&
       other.metadata?.ownerReferences?.[0]?.name === pod.metadata?.ownerReferences?.[0]?.name &&
-      (other.metadata?.creationTimestamp ?? '') < (pod.metadata?.creationTimestamp ?? '') &&
+      isOlder(other, pod) &&
       isSpeakerContainerRunning(other),
   )
 }
@@ -82,6 +82,15 @@ export function listActivePodsOfRevision(pod: Json<V1Pod>, pods: readonly Json<V
 /** Returns whether a Pod is a standby that holds back because its revision has failed on another node. */
 export function isHeldStandby(pod: Json<V1Pod>, pods: readonly Json<V1Pod>[]): boolean {
   return isStandby(pod, pods) && !listActivePodsOfRevision(pod, pods).every(isPodReady)
+}
+
+/** Returns whether a Pod of another revision was created after `pod`, and is not ready. */
+export function isNewerRevisionUnready(pod: Json<V1Pod>, pods: readonly Json<V1Pod>[]): boolean {
+  return pods.some((other) => getRevision(other) !== getRevision(pod) && isOlder(pod, other) && !isPodReady(other))
+}
+
+function isOlder(pod: Json<V1Pod>, other: Json<V1Pod>): boolean {
+  return (pod.metadata?.creationTimestamp ?? '') < (other.metadata?.creationTimestamp ?? '')
 }
 
 function getRevision(pod: Json<V1Pod>): string | undefined {

@@ -21,8 +21,10 @@ const PING = 'ping\n'
 const RELEASE = 'release\n'
 /** A standby that needs longer for an echo is unlikely to start before the peers miss this node. */
 const ECHO_TIMEOUT_MS = 1000
-/** How long the old speaker keeps replying to ARP and NDP. The peers wait at least as long for its successor. */
+/** How long the old speaker stays after the release, to reply to ARP and NDP. The peers wait at least as long. */
 const SUCCESSOR_START_MS = 4000
+/** The replies normally end with the process. This limit leaves room for a release that the API server delays. */
+const MAX_REPLY_MS = 10_000
 const POLL_INTERVAL_MS = 1000
 /** How long the updated speakers on other nodes must stay ready if they have no valid ConfigurationState. */
 const PROBATION_MS = 45_000
@@ -146,8 +148,8 @@ export class Handover {
 
 /** Keeps a stopped speaker's responder replying while the successor starts, and then closes it. */
 export function replyForSuccessor(responder: { heartbeat(ms: number): void; close(): void }, clock: Clock): void {
-  responder.heartbeat(SUCCESSOR_START_MS)
-  clock.after(SUCCESSOR_START_MS, () => responder.close())
+  responder.heartbeat(MAX_REPLY_MS)
+  clock.after(MAX_REPLY_MS, () => responder.close())
 }
 
 function getEmptyResponse() {

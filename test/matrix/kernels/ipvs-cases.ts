@@ -11,7 +11,16 @@ import { applyManifests } from '../../framework/apiserver/apply-manifests.ts'
 import { buildPool, buildService } from '../../framework/apiserver/object-builders.ts'
 import { FlowClient } from '../../integration/apiserver/load-balancing/client.ts'
 import { formatAddresses, SUBNETS } from '../../integration/apiserver/load-balancing/network.ts'
-import { cutPower, NODES, POD_LABELS, replaceSpeaker, server, startCluster, waitFor } from './ipvs-cluster.ts'
+import {
+  cutPower,
+  formatLogTails,
+  NODES,
+  POD_LABELS,
+  replaceSpeaker,
+  server,
+  startCluster,
+  waitFor,
+} from './ipvs-cluster.ts'
 
 const PROTOCOLS = ['TCP', 'UDP'] as const
 const FLOWS_PER_TARGET = 6
@@ -65,10 +74,8 @@ test('a rollout with the handover breaks no TCP connection and no UDP session', 
   }
 
   const flows = await client.call('stop')
-  assert.deepEqual(
-    flows.filter(({ error }) => error !== undefined),
-    [],
-  )
+  const broken = flows.filter(({ error }) => error !== undefined)
+  assert.equal(broken.length, 0, `${JSON.stringify(broken)}\n${formatLogTails()}`)
   assert.equal(flows.filter(({ isLong }) => isLong).length, targets.length * FLOWS_PER_TARGET)
 })
 

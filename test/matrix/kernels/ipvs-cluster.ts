@@ -98,11 +98,13 @@ export async function cutPower(node: number): Promise<void> {
 
 /** Waits until `check` resolves to true. A timeout prints the end of each program's log. */
 export async function waitFor(what: string, check: () => Promise<boolean> | boolean): Promise<void> {
-  const describeFailure = () => {
-    const tails = processes.flatMap(({ name, log }) => [name, ...log.split('\n').slice(-10)])
-    return [`timed out waiting for ${what}`, ...tails].join('\n')
-  }
+  const describeFailure = () => `timed out waiting for ${what}\n${formatLogTails()}`
   await pollUntil(async () => (await check()) || undefined, describeFailure, POLLING)
+}
+
+/** Returns the end of each program's log. */
+export function formatLogTails(): string {
+  return processes.flatMap(({ name, log }) => [name, ...log.split('\n').slice(-20)]).join('\n')
 }
 
 function start(name: string, command: readonly string[], host?: string): LoggedProcess {

@@ -2,6 +2,7 @@
 /** Probes all nodes, and marks the Pods of a dead one. Every replica does so, because the leader may be on that node. */
 import type { ReplicaContext } from '../../../controller/feature.ts'
 import { RetryErrorLogger } from '../../../daemon/retry-error-logger.ts'
+import { isNewerRevisionUnready } from '../../../daemon/speaker-pods.ts'
 import type { ControllerFinding } from '../../../diagnostics/controller-findings.ts'
 import { KubeError } from '../../../kube/api.ts'
 import { EventRecorder } from '../../../kube/event-recorder.ts'
@@ -84,6 +85,9 @@ export class NodeWatcher {
     await this.#forEach(due, async ([node, state]) => {
       const pods = speakers.get(node) ?? []
       const isOpen = state.result === 'open'
+      // During a migration, MetalLB's speaker has the port.
+      if (isOpen && pods.length === 0) return
+
       const isReached = isOpen && pods[0] !== undefined && (await reachSpeaker(pods[0], this.#options))
       // A node without a working speaker is not expected to answer.
       const hasFailed = !isReached && (isOpen || pods.some(isReady))
@@ -127,8 +131,11 @@ export class NodeWatcher {
       const isConfirmed = witness && pods?.[0] && (await confirmSilence(pods[0], witness, this.#options))
       if (!isConfirmed || !this.#isSilent(node)) return
 
-      for (const pod of pods.filter(isReady)) await this.#write(pod, marked)
-      state.verdict = 'dead'
+      // Kubernetes replaces an outdated speaker as soon as it is not ready, so a mark would spread a failing version.
+      if (pods.some((pod) => isNewerRevisionUnready(pod, speakers))) return
+
+      const written = await Promise.all(pods.filter(isReady).map((pod) => this.#write(pod, marked)))
+      if (written.every(Boolean)) state.verdict = 'dead'
     })
   }
 
@@ -167,15 +174,16 @@ export class NodeWatcher {
     }
   }
 
-  /** Toggles the mark of a Pod, and adds the Pod to `marked` if it got one. */
-  async #write(pod: Pod, marked: Pod[]): Promise<void> {
-    if (isReady(pod) && !this.#isSilent(getNodeName(pod))) return
+  /** Toggles the mark of a Pod, and reports whether it did. Adds the Pod to `marked` if it got a mark. */
+  async #write(pod: Pod, marked: Pod[]): Promise<boolean> {
+    if (isReady(pod) && !this.#isSilent(getNodeName(pod))) return false
 
     const isWritten = await toggleMark(pod, this.#options)
-    if (!isWritten || !isReady(pod)) return
-
-    marked.push(pod)
-    this.markedPods++
+    if (isWritten && isReady(pod)) {
+      marked.push(pod)
+      this.markedPods++
+    }
+    return isWritten
   }
 
   #isSilent(node: string): boolean {
@@ -202,7 +210,7 @@ export class NodeWatcher {
    * Works on a few items at a time, in their order, and reports whether all succeeded. A failed request does not keep the
    * other items from being tried, so one tenant's objects cannot block those of another.
    */
-  async #forEach<T>(items: Iterable<T>, work: (item: T) => Promise<void>): Promise<boolean> {
+  async #forEach<T>(items: Iterable<T>, work: (item: T) => Promise<unknown>): Promise<boolean> {
     const queue = Iterator.from(items)
     let isComplete = true
 

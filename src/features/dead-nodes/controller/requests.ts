@@ -22,9 +22,9 @@ export async function listSpeakers({ api, namespace }: RequestContext): Promise<
   return pods.filter(({ status }) => status?.podIP)
 }
 
-/** Lists the Pods of a node in all namespaces. */
+/** Lists the Pods of a node in all namespaces. That takes longer if the API server must search all Pods in etcd. */
 export function listPods(node: string, { api }: RequestContext): Promise<readonly Pod[]> {
-  return listObjects(api, PODS, { ...READ, fieldSelector: `spec.nodeName=${node}` })
+  return listObjects(api, PODS, { timeoutMs: 5 * READ.timeoutMs, fieldSelector: `spec.nodeName=${node}` })
 }
 
 /** Lists the Services and EndpointSlices of a namespace. */
