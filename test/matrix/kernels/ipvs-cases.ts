@@ -10,7 +10,7 @@ import { electL2OwnerNode } from '../../../src/plan/l2-election.ts'
 import { applyManifests } from '../../framework/apiserver/apply-manifests.ts'
 import { buildPool, buildService } from '../../framework/apiserver/object-builders.ts'
 import { FlowClient } from '../../integration/apiserver/load-balancing/client.ts'
-import { formatAddresses, SUBNETS } from '../../integration/apiserver/load-balancing/network.ts'
+import { formatAddresses, runIn, SUBNETS } from '../../integration/apiserver/load-balancing/network.ts'
 import {
   cutPower,
   formatLogTails,
@@ -44,6 +44,9 @@ before(async () => {
     ...ips.map((ip, at) => buildService(`web-${at}`, { selector: POD_LABELS, ports, loadBalancerIP: ip })),
   ])
   await waitUntilServedBy(['web-1', 'web-2', 'web-3'])
+
+  // A SYN that arrived before kube-proxy's rules has left an entry without NAT, which would fail a later flow from its port.
+  for (const node of candidates) await runIn(node, 'conntrack -F')
 })
 
 /** Waits until each address answers all new flows of a sample, and the answers come from exactly these Pods. */

@@ -35,6 +35,7 @@ export const POD_LABELS = { app: 'web' }
 
 const ROOT = join(import.meta.dirname, '../../..')
 const METALLB = ['env', `METALLB_NODE=${process.execPath}`, `METALLB_NAMESPACE=${NAMESPACE}`, `${ROOT}/dist/metallb`]
+const CONFIGURATION_STATES = `/apis/metallb.io/v1beta1/namespaces/${NAMESPACE}/configurationstates`
 const POLLING = { timeoutMs: 300_000, intervalMs: 1000 }
 const READY_CONDITIONS = ['Ready', 'ContainersReady'].map((type) => ({ type, status: 'True' }))
 /** A machine without IPVS can run the cases in another mode. */
@@ -86,6 +87,9 @@ export async function replaceSpeaker(node: number): Promise<void> {
   old.process.signal('SIGTERM')
   await old.process.waitForExit()
   await server.client.send('DELETE', `${path}?gracePeriodSeconds=0`)
+
+  // The garbage collector would delete what the old Pod owns.
+  await server.client.send('DELETE', `${CONFIGURATION_STATES}/speaker-node-${node}`)
 
   await finishStartup(node, speaker)
 }
