@@ -38,14 +38,12 @@ test('with speaker.handover, the DaemonSet surges, and only an init container de
 })
 
 test('with speaker.handover, the startup probe gets more time under a low CPU limit', () => {
-  const renderTimeout = (values: string) => {
+  const timeouts = ['', 'resources: {limits: {cpu: 25m}}', 'startupProbe: {timeoutSeconds: 30}'].map((values) => {
     const { template } = renderSpec(`speaker: {handover: true, ${values}}`, 'DaemonSet')
     return template.spec.containers[0].startupProbe.timeoutSeconds
-  }
+  })
 
-  assert.equal(renderTimeout(''), 10)
-  assert.equal(renderTimeout('resources: {limits: {cpu: 25m}}'), 80)
-  assert.equal(renderTimeout('startupProbe: {timeoutSeconds: 30}'), 30)
+  assert.deepEqual(timeouts, [10, 80, 30])
 })
 
 test('with speaker.handover, maxUnavailable becomes maxSurge', () => {

@@ -24,7 +24,7 @@ const BANNER = `# SPDX-License-Identifier: Apache-2.0
 `
 
 /** Restores the chart's default, which deploy/manifests/values.yaml overrides. */
-const WITH_AGENT = ['--set', 'speaker.connectionForwarding=auto']
+export const WITH_AGENT = ['--set', 'speaker.connectionForwarding=auto']
 
 /** Additional values for deploy/manifests/monitoring, using the names of kube-prometheus. */
 const MONITORING = `

@@ -6,8 +6,8 @@ export const DEAD_NODES_DIAGNOSTICS: DiagnosticsFeature = {
   explainNode({ node }, view) {
     const findings = view.getFindings().find(({ topic }) => topic === 'deadNodes')?.findings
     // A finding about this node says more. Without the controller's report, nothing is known.
-    if (findings?.some(({ concerns }) => concerns?.includes(`Node ${node}`)) || view.unreadable?.ControllerReport)
-      return []
+    const hasOwnFinding = findings?.some(({ concerns }) => concerns?.includes(`Node ${node}`))
+    if (hasOwnFinding || view.unreadable?.ControllerReport) return []
 
     const text = findings
       ? 'if this node dies, its Pods leave their Services within seconds, where another node serves them'

@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Installs, upgrades and rolls back as docs/guides/upgrade.md says, with Helm and with the manifests. */
-import { mkdtempSync, writeFileSync } from 'node:fs'
+import { cpSync, mkdtempSync, readFileSync, writeFileSync } from 'node:fs'
 import { join, relative } from 'node:path'
 import { IMAGE_NAMES, LOCAL_REPOSITORY } from '../../../tools/build/images.ts'
-import { CHART_UNDER_TEST } from '../../framework/cluster/chart-under-test.ts'
+import { renderChart, WITH_AGENT } from '../../../tools/generate/render-chart.ts'
+import { CHART_UNDER_TEST, VALUES_ON } from '../../framework/cluster/chart-under-test.ts'
 import type { E2eCluster } from '../../framework/cluster/e2e-cluster.ts'
 import { METALLB_NAMESPACE_ARGS, runKubectl, writeTempYaml } from '../../framework/cluster/e2e-fixture.ts'
 import { getReleasedPath } from '../../framework/released-version.ts'
@@ -45,8 +46,20 @@ export const MANIFESTS: Installer = {
     await applyManifests(cluster, getReleasedPath(''), RELEASED_TAG)
     await runKubectl(cluster, ...METALLB_NAMESPACE_ARGS, 'set', 'env', 'deployment/fleet', 'METALLB_CLUSTER=a')
   },
-  upgrade: (cluster) => applyManifests(cluster, ROOT),
+  upgrade: (cluster) => applyManifests(cluster, VALUES_ON.length > 0 ? renderManifests(cluster) : ROOT),
   rollBack: (cluster) => applyManifests(cluster, getReleasedPath(''), RELEASED_TAG),
+}
+
+/** Copies the manifests, and renders them again with `VALUES_ON`. Returns the directory that stands for the checkout. */
+function renderManifests(cluster: E2eCluster): string {
+  const checkout = mkdtempSync(join(cluster.directory, 'checkout-'))
+  const manifests = join(checkout, 'deploy/manifests')
+  cpSync(join(ROOT, 'deploy/manifests'), manifests, { recursive: true })
+
+  const values = readFileSync(join(manifests, 'values.yaml'), 'utf8')
+  const rendered = renderChart(values, ...WITH_AGENT, ...VALUES_ON.map((name) => `--set=${name}=true`))
+  writeFileSync(join(manifests, 'with-agent/metallb-with-agent.yaml'), rendered)
+  return checkout
 }
 
 /** Applies the manifests of a checkout through a kustomization. Without `newTag`, they keep their own image tags. */
