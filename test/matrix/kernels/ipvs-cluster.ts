@@ -22,6 +22,7 @@ import {
   formatAddresses,
   formatNodeAddresses,
   POD_CIDRS,
+  runIn,
 } from '../../integration/apiserver/load-balancing/network.ts'
 import {
   buildSpeakerPod,
@@ -132,6 +133,9 @@ async function startWorkloadPod(node: number): Promise<void> {
 }
 
 async function startKubeProxy(node: number): Promise<void> {
+  // This loads the module nf_conntrack, whose sysctls kube-proxy sets.
+  await runIn(`node-${node}`, 'conntrack -F')
+
   const flags = [
     kubeconfigFlag,
     `--hostname-override=node-${node}`,
