@@ -13,7 +13,7 @@ import {
   type KubeRequest,
   MERGE_PATCH_CONTENT_TYPE,
 } from './api.ts'
-import { type ApiResource, buildResourcePath, formatApiVersion, PODS, SERVICES } from './api-resources.ts'
+import { type ApiResource, buildResourcePath, formatApiVersion, PODS, type SERVICES } from './api-resources.ts'
 
 type Api = Pick<KubeApi, 'request'>
 export type ObjectName = Readonly<{ namespace?: string; name: string }>
@@ -131,13 +131,14 @@ export function streamPodLog(api: KubeApi, options: ObjectOptions): AsyncIterabl
   return api.stream(buildRequest('GET', PODS, { ...options, subresource: 'log' }))
 }
 
-/** Gets `request.path` from a Service through the API server's proxy. `name` has the form `SCHEME:SERVICE:PORT`. */
-export function getThroughServiceProxy(
+/** Gets `request.path` from a Service or a Pod through the API server's proxy. `name` has the form `SCHEME:NAME:PORT`. */
+export function getThroughProxy(
   api: Api,
+  resource: typeof SERVICES | typeof PODS,
   { namespace, name }: Required<ObjectName>,
   request: Omit<KubeRequest, 'method'>,
 ): Promise<unknown> {
-  const path = `${buildResourcePath(SERVICES, { namespace })}/${name}/proxy${request.path}`
+  const path = `${buildResourcePath(resource, { namespace })}/${name}/proxy${request.path}`
   return api.request({ ...request, method: 'GET', path })
 }
 

@@ -3,8 +3,8 @@
 import type { ReplicaContext } from '../../../controller/feature.ts'
 import { OWN_SPEAKER_LABEL_SELECTOR } from '../../../daemon/speaker-pods.ts'
 import { hasKubeErrorCode, MIN_WRITE_TIMEOUT_MS, STRATEGIC_MERGE_PATCH_CONTENT_TYPE } from '../../../kube/api.ts'
-import { buildResourcePath, ENDPOINT_SLICES, PODS, SERVICES } from '../../../kube/api-resources.ts'
-import { listObjects, patchObject } from '../../../kube/objects.ts'
+import { ENDPOINT_SLICES, PODS, SERVICES } from '../../../kube/api-resources.ts'
+import { getThroughProxy, listObjects, patchObject } from '../../../kube/objects.ts'
 import { awaitWithTimeout } from '../../../lib/clock.ts'
 import { formatApiTime } from '../../../lib/time-format.ts'
 import { type Backends, hasCondition, MARK_REASON, type Pod } from '../plan.ts'
@@ -43,8 +43,8 @@ export function reachSpeaker(
   { api, namespace, httpsPort }: RequestContext,
   options = READ,
 ): Promise<boolean> {
-  const path = `${buildResourcePath(PODS, { namespace })}/https:${pod.metadata?.name}:${httpsPort}/proxy/healthz`
-  return api.request({ ...options, method: 'GET', path }).then(
+  const name = `https:${pod.metadata?.name}:${httpsPort}`
+  return getThroughProxy(api, PODS, { namespace, name }, { ...options, path: '/healthz' }).then(
     () => true,
     (thrown: unknown) => hasKubeErrorCode(thrown, 'unauthorized'),
   )
