@@ -6,6 +6,7 @@ import { AGGREGATE_CHECK } from './checks/aggregates.ts'
 import { BGP_CHECKS } from './checks/bgp.ts'
 import type { DoctorCheck } from './checks/check.ts'
 import { CONFIGURATION_CHECKS } from './checks/configuration.ts'
+import { listControllerChecks } from './checks/controller-findings.ts'
 import { INSTALLATION_CHECKS } from './checks/installation.ts'
 import { createNftablesAgentCheck, NODE_CHECKS } from './checks/nodes.ts'
 import { CONTROLLER_PODS_CHECK, SPEAKER_PODS_CHECK } from './checks/pods.ts'
@@ -33,6 +34,7 @@ export function listDoctorChecks(features: readonly FeatureChecks[]): readonly D
     SPEAKER_PODS_CHECK,
     ...SPEAKER_CHECKS,
     ...NODE_CHECKS,
+    ...listControllerChecks('nodes'),
     ...listAt('nodes'),
     createNftablesAgentCheck(features.flatMap(({ nftablesCodes = [] }) => nftablesCodes)),
     ...listAt('routing'),

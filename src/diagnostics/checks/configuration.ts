@@ -28,7 +28,7 @@ import {
   explainLayer2Unused,
   summarizeFindings,
 } from './check.ts'
-import { CONTROLLER_CHECKS } from './controller-findings.ts'
+import { listControllerChecks } from './controller-findings.ts'
 import { createSpeakerCheck, listLiveSpeakerStates } from './speaker-reports.ts'
 
 export const CONFIGURATION_CHECKS: readonly DoctorCheck[] = [
@@ -38,7 +38,7 @@ export const CONFIGURATION_CHECKS: readonly DoctorCheck[] = [
     inputs: ['BGPPeer', 'Secret', 'Node'],
     run: checkConfiguration,
   },
-  ...CONTROLLER_CHECKS,
+  ...listControllerChecks('configuration'),
   createLintCheck('Pools', lintPools, ['Node', 'ServiceCIDR', 'ConfigurationState']),
   createSpeakerCheck({
     group: 'configuration',
