@@ -59,7 +59,7 @@ function buildFuzzTarget(
 ): void {
   const native = readdirSync(join(ROOT, 'src/os/native')).filter((file) => file.endsWith('.c') && files.test(file))
   const sources = [`test/fuzz/${name}.fuzz.c`, ...native.map((file) => `src/os/native/${file}`)]
-  const flags = ['-g', '-O1', '-std=gnu11', '-Wall', '-Wextra', '-Werror', '-pthread', `-fsanitize=${sanitizers}`]
+  const flags = ['-g', '-O1', '-std=gnu2x', '-Wall', '-Wextra', '-Werror', '-pthread', `-fsanitize=${sanitizers}`]
   try {
     execFileSync('clang', [...flags, '-fno-sanitize-recover=all', ...sources, '-o', fuzzerPath], { cwd: ROOT })
   } catch (error) {

@@ -34,7 +34,7 @@ export function defineParserFuzzTests(
 
   void test(`the fuzz target of ${name}.c builds with clang`, () => {
     const sources = [`test/fuzz/${name}.fuzz.c`, ...options.sources]
-    const flags = ['-g', '-O1', '-std=c11', '-Wall', '-Wextra', '-Werror', '-fsanitize=fuzzer,address,undefined']
+    const flags = ['-g', '-O1', '-std=c2x', '-Wall', '-Wextra', '-Werror', '-fsanitize=fuzzer,address,undefined']
     try {
       execFileSync('clang', [...flags, '-fno-sanitize-recover=all', ...sources, '-o', fuzzerPath], { cwd: ROOT })
     } catch (error) {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /* Node-API bindings for netlink requests and link change notifications. */
-#define _GNU_SOURCE /* uv.h needs more than C11 */
+#define _GNU_SOURCE /* uv.h needs more than ISO C */
 #include <stdlib.h>
 #include <unistd.h>
 #include <uv.h>

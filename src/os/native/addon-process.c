@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /* Process helpers that Node lacks: a histogram of event loop lag, and the peer credentials of a Unix socket. */
-#define _GNU_SOURCE /* struct ucred; uv.h needs more than C11 */
+#define _GNU_SOURCE /* struct ucred; uv.h needs more than ISO C */
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>

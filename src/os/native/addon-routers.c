@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /* Node-API bindings of the router discovery socket. */
-#define _GNU_SOURCE /* uv.h needs more than C11 */
+#define _GNU_SOURCE /* uv.h needs more than ISO C */
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
