@@ -47,8 +47,7 @@ export type BgpDialOptions = Omit<PeerDial, 'timeoutMs'>
 
 /** Address and socket options for dialing a BGP peer, or the reason why it cannot be dialed. */
 export type BgpPeerTransport =
-  | Readonly<{ dial: BgpDialOptions; dialBlocker: null }>
-  | Readonly<{ dial: null; dialBlocker: BgpNotDialingReason }>
+  Readonly<{ dial: BgpDialOptions; dialBlocker: null }> | Readonly<{ dial: null; dialBlocker: BgpNotDialingReason }>
 
 /** Desired configuration of one BGP peer: its name, session parameters and transport. */
 export type BgpPeerConfig = Readonly<{ name: string; config: BgpSessionConfig; transport: BgpPeerTransport }>

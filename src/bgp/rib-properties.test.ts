@@ -146,8 +146,8 @@ const commands = fc.oneof(
   { weight: 1, arbitrary: plan },
 )
 
-test('the BGP RIB sends every peer the merged routes of all Services without redundant UPDATEs, for any sequence of operations', () => {
-  fc.assert(
+test('the BGP RIB sends every peer the merged routes of all Services without redundant UPDATEs, for any sequence of operations', async () => {
+  await fc.assert(
     fc.property(fc.array(commands, { maxLength: 40 }), (history) => {
       const model: Model = {
         rib: new Rib({ slicePrefixes: 1 }),

@@ -97,8 +97,8 @@ const routes: fc.Arbitrary<BgpRoute> = fc.record({
   med: fc.option(small),
   prepend: fc.array(small, { maxLength: 3 }),
 })
-test('merging BGP routes for the same prefix is commutative, associative and idempotent', () => {
-  fc.assert(
+test('merging BGP routes for the same prefix is commutative, associative and idempotent', async () => {
+  await fc.assert(
     fc.property(routes, routes, routes, (a, b, c) => {
       assert.deepEqual(mergeRoutes(a, b), mergeRoutes(b, a))
       assert.deepEqual(mergeRoutes(mergeRoutes(a, b), c), mergeRoutes(a, mergeRoutes(b, c)))

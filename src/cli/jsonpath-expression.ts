@@ -24,7 +24,7 @@ export function parseExpression(text: string): Selector {
   if (literal !== undefined && typeof literal !== 'object') return () => [literal]
 
   const steps: Selector[] = []
-  for (let rest = expression.replace(/^[$@]/, ''); rest !== ''; ) {
+  for (let rest = expression.replace(/^[$@]/, ''); rest !== '';) {
     const [step, dots, name, condition, subscripts = ''] = STEP.exec(rest) ?? []
     if (!step) throw createTemplateError(`"${rest}" is not supported; expected .field, [index] or [?(condition)]`)
     rest = rest.slice(step.length)

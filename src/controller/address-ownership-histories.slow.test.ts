@@ -116,7 +116,10 @@ class History {
     const owner = address === previousAddress ? undefined : retained.get(address)
     if (owner === undefined) return
     this.#expected.delete(owner)
-    if (owner === key) return void this.#coverage.returned++
+    if (owner === key) {
+      this.#coverage.returned++
+      return
+    }
     const isSameNamespace = parseNamespace(owner) === parseNamespace(key)
     if (isSameNamespace && Object.keys(fields).length > 0) return
     const count = (namespace: string) =>

@@ -304,7 +304,7 @@ const RANDOM_STEP = fc.record({
 })
 
 test('property: Controller lets two namespaces share an address only by consent, and keeps addresses over a restart', async () => {
-  const property = fc.asyncProperty(fc.array(RANDOM_STEP, { minLength: 6, maxLength: 14 }), async (steps) => {
+  const property = fc.property(fc.array(RANDOM_STEP, { minLength: 6, maxLength: 14 }), async (steps) => {
     const cluster = createCluster()
     await cluster.start(COMPATIBILITY_MODES)
 

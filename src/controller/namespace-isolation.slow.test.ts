@@ -170,7 +170,7 @@ test("Controller never leaks a string of another namespace into a tenant's event
     { pools: [OPEN_POOL, ...CLOSED_POOLS], numRuns: 60 },
     { pools: CLOSED_POOLS, numRuns: 10 },
   ] as const) {
-    const property = fc.asyncProperty(histories, async (history) => {
+    const property = fc.property(histories, async (history) => {
       const api = await runHistory(pools, history)
 
       const writes = [...api.eventWrites, ...api.statusWrites].filter(({ object }) => object.namespace === TENANT)

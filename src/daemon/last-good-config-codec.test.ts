@@ -129,11 +129,11 @@ test('serializeLastGoodConfig is independent of object order, so that a restart 
   )
 })
 
-test('restoring the last known good configuration never fails on arbitrary text, and restores nothing from invalid content', () => {
+test('restoring the last known good configuration never fails on arbitrary text, and restores nothing from invalid content', async () => {
   const started = new ConfigStore(NAMESPACE)
   applyAndReload(started, [...INITIAL_OBJECTS, buildPoolObject('b', [])])
   const initialError = started.getBlockingError()
-  check(
+  await check(
     property(jsonValue({ maxDepth: 5 }), (value) => {
       started.restoreLastGood(JSON.stringify(value))
       assert.equal(started.reload(), null)

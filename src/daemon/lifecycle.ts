@@ -171,6 +171,7 @@ export async function runUntilStopped(
 async function waitForStopSignal(log: Log): Promise<void> {
   const abort = new AbortController()
   const signalWaits = (['SIGTERM', 'SIGINT'] as const).map(async (name) => {
+    // oxlint-disable-next-line typescript/no-unsafe-class-instance-assignment -- process is an EventEmitter, but its type is an interface
     await once(process, name, { signal: abort.signal })
     return name
   })

@@ -58,14 +58,7 @@ export function formatObjectLabel({ kind, name }: Pick<ObjectRef, 'kind' | 'name
 
 /** The group of a doctor check, which selects the section of `metallb status` that shows its findings. */
 export type CheckGroup =
-  | 'speakers'
-  | 'cluster'
-  | 'nodes'
-  | 'bgp sessions'
-  | 'configuration'
-  | 'services'
-  | 'data path'
-  | 'control plane'
+  'speakers' | 'cluster' | 'nodes' | 'bgp sessions' | 'configuration' | 'services' | 'data path' | 'control plane'
 
 /** Selects the findings that have this code and concern all of `objects`. */
 export type CauseReference = Readonly<{ code: FindingCode; objects?: readonly ObjectLabel[] }>

@@ -11,8 +11,7 @@ import { isRecord, type UnstructuredObject } from '../lib/unstructured.ts'
  * or with `isNew` the creation of the object.
  */
 export type ObjectEdit =
-  | Readonly<{ object: KubeObject; patch: UnstructuredObject }>
-  | Readonly<{ object: KubeObject; isNew: true }>
+  Readonly<{ object: KubeObject; patch: UnstructuredObject }> | Readonly<{ object: KubeObject; isNew: true }>
 
 /** Returns the Kubernetes object with the edit applied, without modifying the original. */
 export function applyObjectEdit(edit: ObjectEdit): KubeObject {

@@ -24,9 +24,9 @@ import { validateExistingAddresses } from './validate-existing-addresses.ts'
 const listAllocations = (cluster: AllocatorFixture) =>
   [...cluster.services.keys()].map((key) => [key, cluster.table.getAllocation(key)] as const)
 
-test('the allocator finds the same first usable pool address as a linear scan does, for random inputs', () => {
+test('the allocator finds the same first usable pool address as a linear scan does, for random inputs', async () => {
   const newcomer = serviceArbitrary.map((drawn) => ({ ...drawn, key: 'red/newcomer' }))
-  fc.assert(
+  await fc.assert(
     fc.property(historyArbitrary, newcomer, (history, requester) => {
       const { table } = runHistory(history, () => {})
       const sharing = getSharingParams(requester)
@@ -45,9 +45,9 @@ test('the allocator finds the same first usable pool address as a linear scan do
   )
 })
 
-test('a controller restart changes no address allocation, regardless of the order of the Services', () => {
-  fc.assert(
-    fc.property(historyArbitrary, fc.infiniteStream(fc.nat()), (history, randomNumbers) => {
+test('a controller restart changes no address allocation, regardless of the order of the Services', async () => {
+  await fc.assert(
+    fc.property(historyArbitrary, fc.iterator(fc.nat(), { minLength: Infinity }), (history, randomNumbers) => {
       const before = runHistory(history, () => {})
       const order = new Map([...before.services.keys()].map((key) => [key, randomNumbers.next().value ?? 0]))
       const shuffled = [...before.services.values()].toSorted(
@@ -85,8 +85,8 @@ function runPass(history: Parameters<typeof runHistory>[0], changed: readonly Se
 const batchArbitrary = fc.uniqueArray(serviceArbitrary, { minLength: 2, maxLength: 6, selector: ({ key }) => key })
 const getIngressIps = (holder: Service | undefined) => holder?.ingress.map(({ ip }) => ip) ?? []
 
-test('a full resync of the allocator changes nothing, because every pending Service that could get an address was already retried', () => {
-  fc.assert(
+test('a full resync of the allocator changes nothing, because every pending Service that could get an address was already retried', async () => {
+  await fc.assert(
     fc.property(historyArbitrary, batchArbitrary, (history, changed) => {
       const { cluster } = runPass(history, changed)
       const before = listAllocations(cluster)
@@ -113,15 +113,15 @@ function assertKept({ before, cluster: { table, services } }: Pass): void {
   }
 }
 
-test('in an allocation pass, a Service loses a valid address only to another Service that also had that address', () => {
-  fc.assert(
+test('in an allocation pass, a Service loses a valid address only to another Service that also had that address', async () => {
+  await fc.assert(
     fc.property(historyArbitrary, batchArbitrary, (history, changed) => assertKept(runPass(history, changed))),
     { numRuns: 2000 },
   )
 })
 
-test('property: a Service that is unchanged while there is no leader keeps its addresses, whatever others request', () => {
-  fc.assert(
+test('property: a Service that is unchanged while there is no leader keeps its addresses, whatever others request', async () => {
+  await fc.assert(
     fc.property(historyArbitrary, batchArbitrary, (history, changed) => {
       const { table, services } = runHistory(history, () => {})
       const later = new Map(Array.from(services, ([key, before]) => [key, { ...before, version: '9' }]))
@@ -178,8 +178,8 @@ function assertFirstAddressesWin(pass: Pass): void {
   }
 }
 
-test('no Service stays pending for its first address while another Service gets that address as its second in the same allocation pass', () => {
-  fc.assert(
+test('no Service stays pending for its first address while another Service gets that address as its second in the same allocation pass', async () => {
+  await fc.assert(
     fc.property(historyArbitrary, batchArbitrary, (history, changed) =>
       assertFirstAddressesWin(runPass(history, changed)),
     ),

@@ -24,8 +24,8 @@ function assertSharing(cluster: AllocatorFixture): void {
   }
 }
 
-test('property: Allocator assigns an address twice only to Services that may share it', () => {
-  fc.assert(fc.property(historyArbitrary, (history) => void runHistory(history, assertSharing)))
+test('property: Allocator assigns an address twice only to Services that may share it', async () => {
+  await fc.assert(fc.property(historyArbitrary, (history) => void runHistory(history, assertSharing)))
 })
 
 function assertValidAllocations({ table, services }: AllocatorFixture): void {
@@ -53,8 +53,8 @@ function assertValidAllocations({ table, services }: AllocatorFixture): void {
   }
 }
 
-test("property: every allocated address is assignable, has a matching IP family and is in the Service's pool", () => {
-  fc.assert(fc.property(historyArbitrary, (history) => void runHistory(history, assertValidAllocations)))
+test("property: every allocated address is assignable, has a matching IP family and is in the Service's pool", async () => {
+  await fc.assert(fc.property(historyArbitrary, (history) => void runHistory(history, assertValidAllocations)))
 })
 
 function assertCounters({ table, services }: AllocatorFixture): void {
@@ -77,6 +77,6 @@ function assertCounters({ table, services }: AllocatorFixture): void {
   }
 }
 
-test('the address counters of each pool equal a recount of the allocations, for random inputs', () => {
-  fc.assert(fc.property(historyArbitrary, (history) => void runHistory(history, assertCounters)))
+test('the address counters of each pool equal a recount of the allocations, for random inputs', async () => {
+  await fc.assert(fc.property(historyArbitrary, (history) => void runHistory(history, assertCounters)))
 })

@@ -343,7 +343,7 @@ const buildSharers = (key: string): Service[] => {
 test('convergeServiceBatch does not give a shared address to an older Service that changes pools when both sharers change their sharing key', () => {
   const web = withIngressIps('198.51.100.0')
   const table = new AllocationTable([a, buildPool('b', '198.51.100.0/32')])
-  void [...convergeServiceBatch(table, [buildService('web', web), ...buildSharers('one')])]
+  Array.from(convergeServiceBatch(table, [buildService('web', web), ...buildSharers('one')]))
   const moved = buildService('web', { ...web, ...withMetallbAnnotations({ 'address-pool': 'a' }) })
   const after = [...convergeServiceBatch(table, [moved, ...buildSharers('two')])]
   assert.deepEqual(

@@ -243,12 +243,12 @@ test('FreeAddressRanges throws on a double allocation, a double free or an addre
   assert.throws(() => free.toPosition(0n), /the address is in the pool/)
 })
 
-test('property: FreeAddressRanges finds the same first free address as a linear scan after any churn', () => {
+test('property: FreeAddressRanges finds the same first free address as a linear scan after any churn', async () => {
   const avoided = buildPool('a', '192.0.2.250-192.0.3.5 192.0.1.250-192.0.2.1', { avoidBuggyIps: true })
   const scan = [...listAscending('192.0.2.250', 12), ...listAscending('192.0.1.250', 8)]
   const usable = scan.filter((bits) => !isBuggyIp({ family: 'ipv4', bits }))
 
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.nat(usable.length), { maxLength: 120 }), (picks) => {
       const free = new FreeAddressRanges(avoided, 'ipv4')
       const used = new Set<bigint>()

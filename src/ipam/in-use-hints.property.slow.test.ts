@@ -93,7 +93,7 @@ function listRetained({ table }: AllocatorFixture, key: string): readonly string
   return record?.state === 'Retained' ? record.addresses : []
 }
 
-test("Allocator never changes a Service's pool or reassigns a retained address because an address appears to be in use", () => {
+test("Allocator never changes a Service's pool or reassigns a retained address because an address appears to be in use", async () => {
   const coverage = { reordered: 0, returned: 0 }
   const cases = fc.tuple(
     fc.constantFrom(0, HOUR_MS),
@@ -135,14 +135,14 @@ test("Allocator never changes a Service's pool or reassigns a retained address b
       }
     },
   )
-  fc.assert(property, { numRuns: 400, seed: 1 })
+  await fc.assert(property, { numRuns: 400, seed: 1 })
   assert.ok(
     Object.values(coverage).every((count) => count > 10),
     JSON.stringify(coverage),
   )
 })
 
-test('Allocator treats a reported gateway like the address of a BGPPeer: it is used, and the search goes on', () => {
+test('Allocator treats a reported gateway like the address of a BGPPeer: it is used, and the search goes on', async () => {
   const property = fc.property(histories, addressSubsets, services, (history, gateways, next) => {
     const peers = gateways.map((text) => ({ name: text, address: parseIp(text) ?? null, port: 179 }))
     const [reported, configured] = [
@@ -152,7 +152,7 @@ test('Allocator treats a reported gateway like the address of a BGPPeer: it is u
     assert.deepEqual(reported, configured)
     assert.ok(!reported?.ips.some((address) => gateways.includes(address)))
   })
-  fc.assert(property, { numRuns: 200, seed: 1 })
+  await fc.assert(property, { numRuns: 200, seed: 1 })
 })
 
 test('Allocator keeps a Service in its previous pool, ahead of an older Service, even if its previous address replied to a probe', () => {

@@ -43,7 +43,7 @@ test('ServicesSharingAddress compares a Service with only one of many users that
   assert.equal(comparisons, 1)
 })
 
-test('property: ServicesSharingAddress finds a conflict exactly if a comparison with every user does', () => {
+test('property: ServicesSharingAddress finds a conflict exactly if a comparison with every user does', async () => {
   const rules = fc.constantFrom<Partial<SharingParams>>(
     {},
     { isImplicit: true },
@@ -72,5 +72,5 @@ test('property: ServicesSharingAddress finds a conflict exactly if a comparison 
     }
   })
 
-  fc.assert(property, { numRuns: 300 })
+  await fc.assert(property, { numRuns: 300 })
 })

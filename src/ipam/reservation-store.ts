@@ -32,8 +32,7 @@ export type StoredReservation = Readonly<{
 
 /** What a watch event has changed: the named AddressReservation, or the retention record of a Service. */
 export type ReservationChange =
-  | Readonly<{ reservation: string }>
-  | Readonly<{ service: string; type: 'created' | 'changed' | 'deleted' }>
+  Readonly<{ reservation: string }> | Readonly<{ service: string; type: 'created' | 'changed' | 'deleted' }>
 
 /**
  * Caches AddressReservations from watch events, separated into user-created reservations and the controller's retention

@@ -38,7 +38,7 @@ const tenantSteps = fc.record({
   sharingKey: fc.constantFrom('k', 'k', 'other', ''),
 })
 
-test('Allocator returns a retained address to a recreated Service regardless of what a sharer in another namespace does', () => {
+test('Allocator returns a retained address to a recreated Service regardless of what a sharer in another namespace does', async () => {
   const joins = fc.constantFrom(['TCP/8080'], MANY_PORTS)
   const property = fc.property(joins, fc.array(tenantSteps, { maxLength: 6 }), (firstPorts, steps) => {
     const cluster = new AllocatorFixture(POOLS, [OWNER])
@@ -56,7 +56,7 @@ test('Allocator returns a retained address to a recreated Service regardless of 
     cluster.apply(OWNER)
     assert.deepEqual(cluster.table.getAllocation(OWNER.key)?.ips, [ADDRESS])
   })
-  fc.assert(property, { numRuns: 60 })
+  await fc.assert(property, { numRuns: 60 })
 })
 
 const AFTER_FAILOVER = [

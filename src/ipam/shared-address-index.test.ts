@@ -40,8 +40,8 @@ const stepArbitrary = fc.record({
   leave: fc.boolean(),
 })
 
-test('property: SharedAddressIndex finds the same address as a linear scan', () => {
-  fc.assert(
+test('property: SharedAddressIndex finds the same address as a linear scan', async () => {
+  await fc.assert(
     fc.property(fc.array(stepArbitrary, { maxLength: 80 }), portsArbitrary, (steps, requested) => {
       const shared = new SharedAddressIndex()
       const naive: Naive = new Map()

@@ -89,8 +89,7 @@ export type ConversionRequest = Readonly<{
   objects: readonly UnconvertedObject[]
 }>
 export type ConversionResult =
-  | Readonly<{ ok: true; objects: readonly unknown[] }>
-  | Readonly<{ ok: false; message: string }>
+  Readonly<{ ok: true; objects: readonly unknown[] }> | Readonly<{ ok: false; message: string }>
 
 /** Result of parsing a webhook review: the request, or a message that explains why it is invalid. */
 type ReviewParseResult<T> = Readonly<{ ok: true; request: T }> | Readonly<{ ok: false; message: string }>

@@ -108,13 +108,13 @@ for (const { resource, sample, maxChars } of TENANT_KIND_CASES) {
     }
   })
 
-  test(`ObjectTrimmer limits the size of a watched ${resource.kind} that has several oversized fields`, () => {
+  test(`ObjectTrimmer limits the size of a watched ${resource.kind} that has several oversized fields`, async () => {
     const step = fc.tuple(fc.constantFrom(...paths), fc.constantFrom(...Object.values(INFLATIONS).slice(0, 3)))
     const property = fc.property(fc.array(step, { minLength: 2, maxLength: 8 }), (steps) => {
       const object = steps.reduce<unknown>((before, [path, inflation]) => inflate(before, path, inflation), sample)
       return JSON.stringify(trim(resource, object)).length < maxChars
     })
-    fc.assert(property, { numRuns: 20 })
+    await fc.assert(property, { numRuns: 20 })
   })
 
   test(`ObjectTrimmer marks nothing as truncated in an ordinary ${resource.kind}`, () => {

@@ -161,8 +161,8 @@ const list = fc
   .chain((fields) => fc.shuffledSubarray(Object.entries({ ...fields, metadata: META }), { minLength: 4 }))
   .map((entries) => Object.fromEntries(entries))
 
-test('JsonListScanner agrees with JSON.parse for any list, key order and chunk boundaries', () => {
-  fc.assert(
+test('JsonListScanner agrees with JSON.parse for any list, key order and chunk boundaries', async () => {
+  await fc.assert(
     fc.property(list, spaces, cuts, (value, space, offsets) => {
       const text = JSON.stringify(value, null, space)
       const bytes = Buffer.from(text)
@@ -174,7 +174,7 @@ test('JsonListScanner agrees with JSON.parse for any list, key order and chunk b
   )
 })
 
-test('JsonListScanner rejects a list with one mutated byte exactly when JSON.parse does', () => {
+test('JsonListScanner rejects a list with one mutated byte exactly when JSON.parse does', async () => {
   const text = JSON.stringify({
     kind: 'ServiceList',
     metadata: META,
@@ -183,7 +183,7 @@ test('JsonListScanner rejects a list with one mutated byte exactly when JSON.par
   })
   const tokenArbitrary = fc.constantFrom('{', '}', '[', ']', ',', ':', '"', ' ', '1', '\\')
 
-  fc.assert(
+  await fc.assert(
     fc.property(fc.nat(text.length - 1), tokenArbitrary, fc.boolean(), cuts, (at, piece, replaces, offsets) => {
       const changed = text.slice(0, at) + piece + text.slice(at + Number(replaces))
       const expected = tryJsonParse(changed)
@@ -199,10 +199,10 @@ test('JsonListScanner rejects a list with one mutated byte exactly when JSON.par
   )
 })
 
-test('JsonLineScanner returns complete lines for any chunk boundaries', () => {
+test('JsonLineScanner returns complete lines for any chunk boundaries', async () => {
   const events = [{ type: 'ADDED', object: ITEMS[1] }, { type: 'BOOKMARK' }, { type: 'MODIFIED', object: ITEMS[0] }]
   const bytes = Buffer.from(`\n${events.map((event) => `${JSON.stringify(event)}\n`).join('\r\n')}{"type":"half`)
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.nat(bytes.length)), (offsets) => {
       const scanner = new JsonLineScanner()
       const read = splitAt(bytes, offsets).flatMap((piece) => scanner.feed(piece).map(parseJsonItem))
@@ -230,9 +230,9 @@ function measureDepth(value: unknown): number {
   return typeof value === 'object' && value !== null ? 1 + Math.max(0, ...Object.values(value).map(measureDepth)) : 0
 }
 
-test('JSON scanners drop only the excessively deep levels of an object, which a tenant can put into managedFields', () => {
+test('JSON scanners drop only the excessively deep levels of an object, which a tenant can put into managedFields', async () => {
   const level = fc.constantFrom(['{"f:a":', '}'], ['[', ']'], ['{"]\\"}":[],"b":', ',"c":{}}'])
-  fc.assert(
+  await fc.assert(
     fc.property(level, fc.integer({ min: 190, max: 9000 }), cuts, ([open, close], depth, offsets) => {
       const deep = `${open.repeat(depth)}1${close.repeat(depth)}`
       const hostile = `{"first":${deep},"name":"hostile","second":${deep}}`

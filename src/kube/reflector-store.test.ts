@@ -116,9 +116,9 @@ test('ObjectVersionStore tracks at most maxObjects Kubernetes objects, and a del
   )
 })
 
-test('replaying the events that ObjectVersionStore emits always reproduces the most recent list of Kubernetes objects', () => {
+test('replaying the events that ObjectVersionStore emits always reproduces the most recent list of Kubernetes objects', async () => {
   const lists = fc.array(fc.dictionary(fc.constantFrom('a', 'b', 'c', 'd'), fc.boolean()), { maxLength: 8 })
-  fc.assert(
+  await fc.assert(
     fc.property(lists, (rounds) => {
       const fixture = new StoreFixture()
       const mirror = new Map<string, string>()

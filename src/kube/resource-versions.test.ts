@@ -69,9 +69,9 @@ test('ResourceVersionTracker stores nothing for writes to objects that are delet
   assert.equal(versions.size, 0)
 })
 
-test('compareResourceVersions orders resourceVersions as arbitrarily large integers', () => {
+test('compareResourceVersions orders resourceVersions as arbitrarily large integers', async () => {
   const version = fc.bigInt({ min: 0n, max: 2n ** 70n })
-  fc.assert(
+  await fc.assert(
     fc.property(version, version, (a, b) => {
       assert.equal(Math.sign(compareResourceVersions(`${a}`, `${b}`)), a < b ? -1 : a > b ? 1 : 0)
     }),

@@ -285,7 +285,7 @@ test('ObjectTrimmer treats __proto__ and constructor as ordinary label keys', ()
 
 const FIELD_NAMES = ['spec', 'status', 'endpoints', 'conditions', 'addresses', 'ports', 'selector', 'data', 'nodeName']
 
-test('ObjectTrimmer returns well-formed metadata for any Kubernetes object that has a name', () => {
+test('ObjectTrimmer returns well-formed metadata for any Kubernetes object that has a name', async () => {
   const anything = fc.oneof(
     fc.jsonValue({ maxDepth: 3 }),
     fc.dictionary(fc.constantFrom(...FIELD_NAMES), fc.jsonValue()),
@@ -300,7 +300,7 @@ test('ObjectTrimmer returns well-formed metadata for any Kubernetes object that 
   })
   const trimmers = KIND_CASES.map(({ resource }) => new ObjectTrimmer(resource))
 
-  fc.assert(
+  await fc.assert(
     fc.property(object, fc.constantFrom(...trimmers), (input, trimmer) => {
       const trimmed = trimmer.trim({ ...input.fields, metadata: { ...input.metadata, name: 'x' } })
       assert.equal(trimmed?.metadata.name, 'x')

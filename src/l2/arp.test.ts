@@ -127,16 +127,16 @@ const anyFrame = fc.record(
   { noNullPrototype: true },
 )
 
-test('ARP codec round-trips arbitrary frames', () => {
-  fc.assert(
+test('ARP codec round-trips arbitrary frames', async () => {
+  await fc.assert(
     fc.property(anyFrame, (any) => assert.deepEqual(decodeArpFrame(encodeArpFrame(any)), any)),
     { seed: 826 },
   )
 })
 
-test('decodeArpFrame never throws on mutated frames, and accepted frames re-encode to the same bytes', () => {
+test('decodeArpFrame never throws on mutated frames, and accepted frames re-encode to the same bytes', async () => {
   const flips = fc.array(fc.tuple(fc.nat(41), fc.nat(255)), { maxLength: 6 })
-  fc.assert(
+  await fc.assert(
     fc.property(anyFrame, flips, fc.nat(50), (any, mutations, length) => {
       const bytes = new Uint8Array(length)
       bytes.set(encodeArpFrame(any).subarray(0, length))

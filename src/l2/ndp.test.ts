@@ -204,16 +204,16 @@ const anyFrame: fc.Arbitrary<NdpFrame> = fc.oneof(
   fc.record({ type: fc.constant('advertisement' as const), ...addressed, ...flags }, { noNullPrototype: true }),
 )
 
-test('NDP codec round-trips arbitrary frames', () => {
-  fc.assert(
+test('NDP codec round-trips arbitrary frames', async () => {
+  await fc.assert(
     fc.property(anyFrame, (any) => assert.deepEqual(decodeNdpFrame(encodeNdpFrame(any)), any)),
     { seed: 4861 },
   )
 })
 
-test('decodeNdpFrame never throws on mutated frames, and accepted frames round-trip', () => {
+test('decodeNdpFrame never throws on mutated frames, and accepted frames round-trip', async () => {
   const mutations = fc.array(fc.tuple(fc.nat(90), fc.nat(255)), { maxLength: 6 })
-  fc.assert(
+  await fc.assert(
     fc.property(anyFrame, mutations, fc.nat(94), (any, changes, length) => {
       const bytes = new Uint8Array(length)
       bytes.set(encodeNdpFrame(any).subarray(0, length))

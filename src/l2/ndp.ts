@@ -135,7 +135,7 @@ function validateFrame(view: DataView, icmpLength: number): MalformedNdp['malfor
  */
 function readOption(bytes: Uint8Array, optionType: number): string | null | undefined {
   let found: string | null = null
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const length = (bytes[at + 1] ?? 0) * OPTION_BYTES
     if (length === 0 || at + length > bytes.length) return undefined
 

@@ -98,8 +98,7 @@ export function getUnvalidatedRef(object: unknown): ObjectRef {
 }
 
 export type ObjectWatchEvent =
-  | Readonly<{ type: 'applied'; object: KubeObject }>
-  | Readonly<{ type: 'deleted'; object: KubeObject }>
+  Readonly<{ type: 'applied'; object: KubeObject }> | Readonly<{ type: 'deleted'; object: KubeObject }>
 
 /**
  * Receives the objects of a source, which is a manifest directory or an API server. `onEvents` receives the initial
@@ -149,9 +148,7 @@ export type StatusWrite = Readonly<{
  * Nothing was written in either case.
  */
 export type StatusWriteOutcome =
-  | Readonly<{ type: 'written'; resourceVersion?: string }>
-  | Readonly<{ type: 'gone' }>
-  | Readonly<{ type: 'outdated' }>
+  Readonly<{ type: 'written'; resourceVersion?: string }> | Readonly<{ type: 'gone' }> | Readonly<{ type: 'outdated' }>
 
 export type EventWrite = Readonly<{
   object: ObjectRef

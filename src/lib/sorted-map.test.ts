@@ -15,8 +15,8 @@ import {
 
 const stepArbitrary = fc.tuple(fc.constantFrom('insert', 'remove'), fc.bigInt({ min: 0n, max: 40n }), fc.nat())
 
-test('property: SortedMap behaves like a sorted array after any insertions and removals', () => {
-  fc.assert(
+test('property: SortedMap behaves like a sorted array after any insertions and removals', async () => {
+  await fc.assert(
     fc.property(fc.array(stepArbitrary, { maxLength: 200 }), fc.bigInt({ min: -1n, max: 41n }), (steps, probe) => {
       let tree: SortedMap<number> = null
       const naive = new Map<bigint, number>()

@@ -1,14 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 
-declare global {
-  interface JSON {
-    /**
-     * Wraps text that JSON.stringify emits verbatim. It exists in Node.js 24 but not yet in TypeScript's type library.
-     */
-    rawJSON(text: string): unknown
-  }
-}
-
 /**
  * Converts an int64 to a value that JSON.stringify prints without losing digits. Address counts of IPv6 pools exceed
  * the precision of a double.

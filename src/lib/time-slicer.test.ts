@@ -7,7 +7,7 @@ import { TimeSlicer } from './time-slicer.ts'
 async function runWorker(slicer: TimeSlicer, steps: number, iteration: () => number): Promise<number[]> {
   const iterations: number[] = []
   for (let step = 0; step < steps; step++) {
-    for (const end = performance.now() + 1; performance.now() < end; );
+    for (const end = performance.now() + 1; performance.now() < end;);
     iterations.push(iteration())
     if (slicer.isExhausted) await slicer.waitForNextSlice()
   }

@@ -51,7 +51,7 @@ export async function createSelfSignedCertificate(
     ],
   })
 
-  const key = KeyObject.from(keys.privateKey).export({ type: 'pkcs1', format: 'pem' }).toString()
+  const key = KeyObject.from(keys.privateKey).export({ type: 'pkcs1', format: 'pem' })
   // Callers concatenate PEM blocks, so each must end with a newline.
   return { cert: `${certificate.toString('pem').trimEnd()}\n`, key }
 }

@@ -12,8 +12,7 @@ import type { ManifestProblemCode } from './problem-codes.ts'
 
 export type InvalidObject = Diagnostic<ManifestProblemCode> & Readonly<{ object: ObjectRef; field: string }>
 export type ParseObjectResult =
-  | Readonly<{ ok: true; object: KubeObject }>
-  | Readonly<{ ok: false; error: InvalidObject }>
+  Readonly<{ ok: true; object: KubeObject }> | Readonly<{ ok: false; error: InvalidObject }>
 
 /**
  * Validates the apiVersion, kind and metadata of a parsed document and returns it as a Kubernetes object. `namespace`

@@ -15,14 +15,14 @@ const requirements = fc.record<LabelRequirement>({
 })
 const selectorLists = fc.array(fc.record({ requirements: fc.array(requirements, { maxLength: 3 }) }), { maxLength: 4 })
 
-test('LabelIndex selects the objects that a test of each object selects, sorted by name', () => {
+test('LabelIndex selects the objects that a test of each object selects, sorted by name', async () => {
   const property = fc.property(fc.array(labelSets), selectorLists, (allLabels, selectors) => {
     const items = allLabels.map((labels, position) => ({ name: `item-${99 - position}`, labels }))
     const expected = items.filter(({ labels }) => matchesAnySelector(selectors, labels)).map(({ name }) => name)
 
     assert.deepEqual([...new LabelIndex(items).select(selectors)], expected.toSorted())
   })
-  fc.assert(property)
+  await fc.assert(property)
 })
 
 test('LabelIndex returns the same set for equal selectors', () => {
@@ -31,7 +31,7 @@ test('LabelIndex returns the same set for equal selectors', () => {
   assert.equal(index.select([{ requirements: [] }]), index.select([{ requirements: [] }]))
 })
 
-test('SelectorIndex finds the selectors that a test of each selector finds', () => {
+test('SelectorIndex finds the selectors that a test of each selector finds', async () => {
   const property = fc.property(labelSets, selectorLists, (labels, selectors) => {
     const index = new SelectorIndex<number>()
     for (const [position, selector] of selectors.entries()) index.add(selector, position)
@@ -39,5 +39,5 @@ test('SelectorIndex finds the selectors that a test of each selector finds', () 
 
     assert.deepEqual(index.find(labels), new Set(expected))
   })
-  fc.assert(property)
+  await fc.assert(property)
 })

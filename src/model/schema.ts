@@ -22,6 +22,7 @@ export function parsedBy<T>(parse: (value: unknown) => T | undefined) {
       if (parsed !== undefined) return parsed
 
       addIssue()
+      // oxlint-disable-next-line typescript/no-unsafe-never -- valibot ignores the result after an issue
       return NEVER
     }),
   )

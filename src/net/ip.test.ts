@@ -169,14 +169,14 @@ const ipv6Arbitrary = array(oneof(constant(0n), bigInt({ min: 0n, max: 0xffffn }
   .map((groups) => v6(groups.reduce((bits, group) => (bits << 16n) | group, 0n)))
   .filter(({ bits }) => bits >> 32n !== 0xffffn)
 
-test('parseIp and formatIp agree with ipaddr.js for random addresses in every notation', () => {
-  check(
+test('parseIp and formatIp agree with ipaddr.js for random addresses in every notation', async () => {
+  await check(
     property(ipv4Arbitrary, (ip) => {
       assert.equal(formatIp(ip), new ipaddr.IPv4(toOctets(ip.bits, 4)).toString())
       assert.deepEqual(parseIp(formatIp(ip)), ip)
     }),
   )
-  check(
+  await check(
     property(ipv6Arbitrary, (ip) => {
       const oracle = new ipaddr.IPv6(toOctets(ip.bits, 16))
       const texts = [oracle.toNormalizedString(), oracle.toRFC5952String(), oracle.toString().toUpperCase()]
@@ -187,9 +187,9 @@ test('parseIp and formatIp agree with ipaddr.js for random addresses in every no
   )
 })
 
-test('parseIp agrees with inet_pton on which random strings are valid IPv6 addresses', () => {
+test('parseIp agrees with inet_pton on which random strings are valid IPv6 addresses', async () => {
   const piece = constantFrom('', '0', '1', 'ab', 'FFFF', '12345', ':', '::', '1.2.3.4', '1.2.3.04', 'g')
-  check(
+  await check(
     property(array(piece, { minLength: 1, maxLength: 10 }), constantFrom('', ':'), (pieces, separator) => {
       const text = pieces.join(separator)
       if (!text.includes(':')) return
@@ -199,13 +199,13 @@ test('parseIp agrees with inet_pton on which random strings are valid IPv6 addre
   )
 })
 
-test('parseCidr and convertCidrToRange agree with ipaddr.js for random prefixes', () => {
+test('parseCidr and convertCidrToRange agree with ipaddr.js for random prefixes', async () => {
   const prefixArbitrary = oneof(
     tuple(ipv4Arbitrary, nat(32), constant(ipaddr.IPv4)),
     tuple(ipv6Arbitrary, nat(128), constant(ipaddr.IPv6)),
   )
 
-  check(
+  await check(
     property(prefixArbitrary, ([ip, prefixBits, oracle]) => {
       const text = `${formatIp(ip)}/${prefixBits}`
       const cidr = parseCidr(text)
@@ -228,8 +228,8 @@ test('parseCidr and convertCidrToRange agree with ipaddr.js for random prefixes'
 const createRangeArbitrary = (family: IpFamily, max: bigint) =>
   tuple(constant(family), bigInt({ min: 0n, max }), bigInt({ min: 0n, max }))
 
-test('findWidestPrefixLength returns a prefix that fits a random range while no wider one does', () => {
-  check(
+test('findWidestPrefixLength returns a prefix that fits a random range while no wider one does', async () => {
+  await check(
     property(
       oneof(createRangeArbitrary('ipv4', 0xffff_ffffn), createRangeArbitrary('ipv6', (1n << 128n) - 1n)),
       ([family, a, b]) => {

@@ -233,7 +233,7 @@ const buildRulesWithRoles = (
 })
 
 for (const role of ['asymmetric', 'transit'] as const) {
-  test(`the connection forwarding table marks an interface as ${role} for an address only while all its forwarding Services agree`, () => {
+  test(`the connection forwarding table marks an interface as ${role} for an address only while all its forwarding Services agree`, async () => {
     const key = getEntryKey(encodeAllowedInterfaceRecord(ADDRESS, { name: 'ext', role }))
     const [loose, strict] = [buildRulesWithRoles(80, [role]), buildRulesWithRoles(81, ['ingress'])]
     const choices = [NONE, loose, strict, buildRulesWithRoles(82, [role], [])]
@@ -262,6 +262,6 @@ for (const role of ['asymmetric', 'transit'] as const) {
       }
     })
 
-    fc.assert(property)
+    await fc.assert(property)
   })
 }

@@ -30,8 +30,8 @@ const address = fc.oneof(
   fc.integer({ min: 0, max: 0xffff_ffff }),
 )
 
-test('the ARP socket filter passes exactly the frames whose target or sender is an announced address, for up to 256 addresses', () => {
-  fc.assert(
+test('the ARP socket filter passes exactly the frames whose target or sender is an announced address, for up to 256 addresses', async () => {
+  await fc.assert(
     fc.property(fc.array(address, { maxLength: 256 }), fc.array(address, { maxLength: 20 }), (claimed, others) => {
       const ips = sorted(claimed)
       const program = buildArpFilter(computeBpfFilterPrefixSet(ips, 256))
@@ -44,8 +44,8 @@ test('the ARP socket filter passes exactly the frames whose target or sender is 
   )
 })
 
-test('with too many addresses to list, the ARP socket filter passes exactly the frames whose address is in a covering prefix', () => {
-  fc.assert(
+test('with too many addresses to list, the ARP socket filter passes exactly the frames whose address is in a covering prefix', async () => {
+  await fc.assert(
     fc.property(
       fc.array(address, { minLength: 1 }),
       fc.integer({ min: 0, max: 8 }),

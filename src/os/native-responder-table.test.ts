@@ -37,8 +37,8 @@ const linkChoice = fc.oneof(
 )
 
 for (const { name, width } of WIDTHS) {
-  test(`NativeResponderTable matches a sorted Map after arbitrary changes to ${name} addresses`, () => {
-    fc.assert(
+  test(`NativeResponderTable matches a sorted Map after arbitrary changes to ${name} addresses`, async () => {
+    await fc.assert(
       fc.property(fc.array(fc.tuple(fc.integer({ min: 0, max: 255 }), linkChoice), { maxLength: 400 }), (changes) => {
         const table = new NativeResponderTable(width, toFilterKey)
         const map = new Map<string, LinkSelection>()

@@ -69,8 +69,8 @@ const address = fc
   .tuple(fc.constantFrom('2001:db8::', '2001:db8:0:1::', 'fd00::'), fc.integer({ min: 0, max: 0x3ff }))
   .map(([prefix, low]) => parseIpToWireBytes(`${prefix}${low.toString(16)}`))
 
-test('the NDP socket filter passes solicitations for every announced address, whatever the limit on the number of prefixes', () => {
-  fc.assert(
+test('the NDP socket filter passes solicitations for every announced address, whatever the limit on the number of prefixes', async () => {
+  await fc.assert(
     fc.property(
       fc.array(address, { minLength: 1, maxLength: 400 }),
       fc.integer({ min: 0, max: 300 }),
@@ -85,9 +85,9 @@ test('the NDP socket filter passes solicitations for every announced address, wh
 
 const key = (number: number) => parseIpToWireBytes(`2001:db8::${number.toString(16)}`)
 
-test('the NDP socket filter distinguishes up to 256 announced addresses from all other addresses in their subnet', () => {
+test('the NDP socket filter distinguishes up to 256 announced addresses from all other addresses in their subnet', async () => {
   const low = fc.integer({ min: 0, max: 0xfff })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.uniqueArray(low, { maxLength: 256 }), low, (claimed, other) => {
       assert.equal(runBpfFilter(buildFilter(claimed.map(key)), buildFrame(key(other))), claimed.includes(other))
     }),

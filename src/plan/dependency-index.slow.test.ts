@@ -199,7 +199,7 @@ function buildMembers(states: ReadonlyMap<string, MemberState>): LiveMember[] {
 for (const [name, query] of Object.entries(QUERIES)) {
   const needsRoutes = name === 'bgp' || name === 'reports'
 
-  test(`replanning only the Services affected by membership changes gives the same results as a full replan (kind of plan: ${name})`, () => {
+  test(`replanning only the Services affected by membership changes gives the same results as a full replan (kind of plan: ${name})`, async () => {
     // Connection forwarding has a shortcut above 64 nodes, which looks for eight nodes that outrank the local one.
     const [names, varyingNodes] =
       name === 'forwarding' ? [buildNodeNames(78), buildNodeNames(13)] : [buildNodeNames(23), buildNodeNames(6)]
@@ -226,7 +226,7 @@ for (const [name, query] of Object.entries(QUERIES)) {
         }
       })
 
-      fc.assert(property, { numRuns: name === 'layer2' ? 20 : name === 'forwarding' ? 3 : 6 })
+      await fc.assert(property, { numRuns: name === 'layer2' ? 20 : name === 'forwarding' ? 3 : 6 })
     }
   })
 

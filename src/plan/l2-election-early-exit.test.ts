@@ -64,8 +64,8 @@ const services = fc.tuple(fc.integer({ min: 1, max: 254 }), fc.boolean()).map(([
 })
 const ENDPOINTS = NAMES.slice(3).map(buildReadyEndpoint)
 
-test('the optimized Layer 2 election lets only the winner of the full election announce, and exactly one node probes the address', () => {
-  fc.assert(
+test('the optimized Layer 2 election lets only the winner of the full election announce, and exactly one node probes the address', async () => {
+  await fc.assert(
     fc.property(clusterStates, services, (clusterState, svc) => {
       const { owner } = runL2Election(svc, ENDPOINTS, clusterState)
       const contexts = [...clusterState.speakers].map((name) => ({ clusterState, node: name }))
@@ -82,8 +82,8 @@ test('the optimized Layer 2 election lets only the winner of the full election a
   )
 })
 
-test('the Layer 2 plan of the next node in the election names the owner, so that the address is replanned first when the owner fails', () => {
-  fc.assert(
+test('the Layer 2 plan of the next node in the election names the owner, so that the address is replanned first when the owner fails', async () => {
+  await fc.assert(
     fc.property(clusterStates, services, (clusterState, svc) => {
       const { owner } = runL2Election(svc, ENDPOINTS, clusterState)
       const successor = runL2Election(svc, ENDPOINTS, {

@@ -78,8 +78,8 @@ const buildElectionInput = ({ candidates, weights, ip }: { candidates: string[];
   return { candidates, ads: [buildL2Advertisement(candidates, { scores })], ip }
 }
 
-test('the Layer 2 election returns the top-ranked node regardless of the order of the candidates', () => {
-  fc.assert(
+test('the Layer 2 election returns the top-ranked node regardless of the order of the candidates', async () => {
+  await fc.assert(
     fc.property(elections, (election) => {
       const input = buildElectionInput(election)
       const winner = electL2OwnerNode(input)
@@ -89,8 +89,8 @@ test('the Layer 2 election returns the top-ranked node regardless of the order o
   )
 })
 
-test('the Layer 2 election keeps the order of the remaining nodes when any node leaves', () => {
-  fc.assert(
+test('the Layer 2 election keeps the order of the remaining nodes when any node leaves', async () => {
+  await fc.assert(
     fc.property(elections, fc.nat(), (election, pick) => {
       const input = buildElectionInput(election)
       const removed = input.candidates[pick % input.candidates.length]

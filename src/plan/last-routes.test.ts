@@ -264,7 +264,7 @@ test('checkSessionsEstablished finds no problem while a drained node keeps the l
   assert.equal(checkSessionsEstablished(SERVICE, ENDPOINTS, { ...state, sessionsDown }), null)
 })
 
-test('planBgp leaves a route at each router that any node reaches, if no node has routers of its own', () => {
+test('planBgp leaves a route at each router that any node reaches, if no node has routers of its own', async () => {
   // The peers of each node include those of the next, so there are no racks.
   const peers = { r1: 'abc', r2: 'ab', r3: 'a', r6: 'abc' }
   const sessions = Object.entries(peers).flatMap(([peer, nodes]) => nodes.split('').map((node) => `${node} ${peer}`))
@@ -282,5 +282,5 @@ test('planBgp leaves a route at each router that any node reaches, if no node ha
     const delivered = live.filter(({ node, peer }) => listPeers(node, state).includes(peer))
     assert.deepEqual(new Set(delivered.map(({ peer }) => peer)), new Set(live.map(({ peer }) => peer)))
   })
-  fc.assert(property, { numRuns: 100 })
+  await fc.assert(property, { numRuns: 100 })
 })

@@ -155,8 +155,8 @@ function reverseUnordered(clusterState: ClusterState): ClusterState {
   }
 }
 
-test('planL2 and planBgp are deterministic: the order of sets, maps and endpoints and earlier calls do not matter', () => {
-  fc.assert(
+test('planL2 and planBgp are deterministic: the order of sets, maps and endpoints and earlier calls do not matter', async () => {
+  await fc.assert(
     fc.property(services, endpointLists, clusterStates, (svc, endpoints, clusterState) => {
       const before = planAllNodes(svc, endpoints, clusterState)
       assert.deepEqual(planAllNodes(svc, endpoints.toReversed(), reverseUnordered(clusterState)), before)
@@ -165,8 +165,8 @@ test('planL2 and planBgp are deterministic: the order of sets, maps and endpoint
   )
 })
 
-test('planL2 announces on exactly one eligible node for any set of live nodes, or on none if none is eligible', () => {
-  fc.assert(
+test('planL2 announces on exactly one eligible node for any set of live nodes, or on none if none is eligible', async () => {
+  await fc.assert(
     fc.property(services, endpointLists, clusterStates, (svc, endpoints, clusterState) => {
       const eligible = [...clusterState.speakers].filter(
         (name) => findL2Announcers(svc, endpoints, withSpeakers(clusterState, name)).length > 0,
@@ -181,8 +181,8 @@ test('planL2 announces on exactly one eligible node for any set of live nodes, o
   )
 })
 
-test('planL2ForAllNodes agrees with planL2 for every node', () => {
-  fc.assert(
+test('planL2ForAllNodes agrees with planL2 for every node', async () => {
+  await fc.assert(
     fc.property(services, endpointLists, clusterStates, (svc, endpoints, clusterState) => {
       const { announcer, getSkipReason } = planL2ForAllNodes(svc, endpoints, clusterState)
       for (const name of clusterState.speakers) {
@@ -195,8 +195,8 @@ test('planL2ForAllNodes agrees with planL2 for every node', () => {
   )
 })
 
-test('groupEquivalentBgpNodes groups nodes that have the same BGP plan, apart from local endpoints', () => {
-  fc.assert(
+test('groupEquivalentBgpNodes groups nodes that have the same BGP plan, apart from local endpoints', async () => {
+  await fc.assert(
     fc.property(services, endpointLists, clusterStates, (svc, endpoints, clusterState) => {
       const summarizePlan = (name: string) => {
         const plan = planBgp(svc, endpoints, { clusterState, node: name })
@@ -214,8 +214,8 @@ test('groupEquivalentBgpNodes groups nodes that have the same BGP plan, apart fr
   )
 })
 
-test('draining never removes the last announcer and never moves an address to a speaker without drain support', () => {
-  fc.assert(
+test('draining never removes the last announcer and never moves an address to a speaker without drain support', async () => {
+  await fc.assert(
     fc.property(services, endpointLists, clusterStates, (svc, endpoints, clusterState) => {
       const { drained = new Set(), legacySpeakers = new Set() } = clusterState
       const undrained = { ...clusterState, drained: new Set<string>() }
@@ -235,8 +235,8 @@ test('draining never removes the last announcer and never moves an address to a 
   )
 })
 
-test('runL2Election keeps the owner when another node leaves, and elects the next node in order when the owner leaves', () => {
-  fc.assert(
+test('runL2Election keeps the owner when another node leaves, and elects the next node in order when the owner leaves', async () => {
+  await fc.assert(
     fc.property(services, endpointLists, clusterStates, (svc, endpoints, generated) => {
       const clusterState = { ...generated, legacySpeakers: new Set<string>() }
       const { owner, order } = runL2Election(svc, endpoints, clusterState)
@@ -249,8 +249,8 @@ test('runL2Election keeps the owner when another node leaves, and elects the nex
   )
 })
 
-test('runL2Election elects the same node for Services that share an address and have the same candidates', () => {
-  fc.assert(
+test('runL2Election elects the same node for Services that share an address and have the same candidates', async () => {
+  await fc.assert(
     fc.property(
       services,
       services,
@@ -268,8 +268,8 @@ test('runL2Election elects the same node for Services that share an address and 
   )
 })
 
-test('planBgp returns at most one route per peer and prefix, and only for peers of the node', () => {
-  fc.assert(
+test('planBgp returns at most one route per peer and prefix, and only for peers of the node', async () => {
+  await fc.assert(
     fc.property(services, endpointLists, clusterStates, (svc, endpoints, clusterState) => {
       for (const name of NODES) {
         const plan = planBgp(svc, endpoints, { clusterState, node: name })
@@ -283,8 +283,8 @@ test('planBgp returns at most one route per peer and prefix, and only for peers 
   )
 })
 
-test('planBgp for several advertisements equals the merged routes of each advertisement alone', () => {
-  fc.assert(
+test('planBgp for several advertisements equals the merged routes of each advertisement alone', async () => {
+  await fc.assert(
     fc.property(services, endpointLists, clusterStates, (svc, endpoints, generated) => {
       const clusterState = { ...generated, drained: new Set<string>() }
       // The plan of a leaving node depends on what the other nodes announce.

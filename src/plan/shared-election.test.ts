@@ -306,7 +306,7 @@ function countMostAnnouncers(specs: readonly SharerSpec[], announcers: readonly 
   return Math.max(...byAddress.values().map((uses) => new Set(uses.flatMap(({ nodes }) => nodes)).size))
 }
 
-test('property: an address has at most one announcer, and a new sharer takes no older one down', () => {
+test('property: an address has at most one announcer, and a new sharer takes no older one down', async () => {
   const property = fc.property(anySharers, anyState, (specs, state) => {
     const announcers = listAnnouncers(planL2, specs, state)
     assert.ok(countMostAnnouncers(specs, announcers) <= 1)
@@ -322,10 +322,10 @@ test('property: an address has at most one announcer, and a new sharer takes no 
     assert.deepEqual(announcers.slice(0, -1).map(String).map(Boolean), before.map(Boolean))
   })
 
-  fc.assert(property, { numRuns: 200 })
+  await fc.assert(property, { numRuns: 200 })
 })
 
-test('property: the winners stay the same if the elections of the single Services agree', () => {
+test('property: the winners stay the same if the elections of the single Services agree', async () => {
   const property = fc.property(anySharers, anyState, (specs, state) => {
     const { group, clusterState } = buildCluster(specs, state)
     const alone = { ...clusterState, sharers: new SharerIndex() }
@@ -335,10 +335,10 @@ test('property: the winners stay the same if the elections of the single Service
     assert.deepEqual(listAnnouncers(planL2, specs, state), ownWinners)
   })
 
-  fc.assert(property, { numRuns: 200 })
+  await fc.assert(property, { numRuns: 200 })
 })
 
-test('property: a sharer without endpoints changes no announcement', () => {
+test('property: a sharer without endpoints changes no announcement', async () => {
   const property = fc.property(anySharers, anyState, ([oldest, ...others], state) => {
     const specs = [{ ...oldest, hasEndpoints: false }, ...others]
 
@@ -347,5 +347,5 @@ test('property: a sharer without endpoints changes no announcement', () => {
     }
   })
 
-  fc.assert(property, { numRuns: 100 })
+  await fc.assert(property, { numRuns: 100 })
 })

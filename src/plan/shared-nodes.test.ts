@@ -232,7 +232,7 @@ test('countBalancedEndpoints does not balance a Service that allows different ba
 })
 
 for (const plan of [planL2, planBgp]) {
-  test(`property: ${plan.name} gives all sharers the same nodes or none, and a new sharer takes no older one down`, () => {
+  test(`property: ${plan.name} gives all sharers the same nodes or none, and a new sharer takes no older one down`, async () => {
     const nodes = fc.subarray(NODES)
     const sharer = fc.record({
       pods: nodes,
@@ -257,7 +257,7 @@ for (const plan of [planL2, planBgp]) {
       )
     })
 
-    fc.assert(property, { numRuns: 200 })
+    await fc.assert(property, { numRuns: 200 })
   })
 }
 

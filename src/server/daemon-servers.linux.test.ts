@@ -511,7 +511,9 @@ test('the HTTPS server survives a client that resets its connection before the c
 
 test('the HTTPS server starts the child process for its certificate only when the first client connects', async (t) => {
   let children = 0
-  const countChild = () => void children++
+  const countChild = () => {
+    children++
+  }
   subscribe('child_process', countChild)
   t.after(() => unsubscribe('child_process', countChild))
   const port = await findFreePort()

@@ -55,7 +55,9 @@ export class BfdTestbed {
   static async build(names: readonly string[]): Promise<BfdTestbed> {
     const cleanups: (() => Promise<void>)[] = []
     const fixture = await BgpFixture.build(names, (cleanUp) => cleanups.push(cleanUp))
-    return new BfdTestbed(fixture, async () => void (await Promise.all(cleanups.map((cleanUp) => cleanUp()))))
+    return new BfdTestbed(fixture, async () => {
+      await Promise.all(cleanups.map((cleanUp) => cleanUp()))
+    })
   }
 
   /** Starts the node's speaker and waits until it is ready. */

@@ -58,7 +58,7 @@ const corpus = join(directory, 'corpus')
 test('the BFD fuzz target builds with clang', () => {
   const parts = ['bfd', 'bfd-auth', 'siphash', 'bfd-echo-frame']
   const sources = ['test/fuzz/bfd.fuzz.c', ...parts.map((part) => `src/os/native/${part}.c`)]
-  const flags = ['-g', '-O1', '-std=c11', '-Wall', '-Wextra', '-Werror', '-fsanitize=fuzzer,address,undefined']
+  const flags = ['-g', '-O1', '-std=c2x', '-Wall', '-Wextra', '-Werror', '-fsanitize=fuzzer,address,undefined']
   try {
     execFileSync('clang', [...flags, '-fno-sanitize-recover=all', ...sources, '-o', fuzzerPath], { cwd: ROOT })
   } catch (error) {

@@ -184,7 +184,7 @@ function frameInChunks(bytes: Uint8Array, maxBytes: number, random: () => number
   const framer = new BgpMessageFramer()
   const max = 1 + Math.floor(random() * (random() < 0.5 ? 4 : 2000))
   const frames: string[] = []
-  for (let offset = 0; offset < bytes.length; ) {
+  for (let offset = 0; offset < bytes.length;) {
     const end = offset + 1 + Math.floor(random() * max)
     framer.push(bytes.slice(offset, end))
     offset = end

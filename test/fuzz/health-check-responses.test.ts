@@ -45,7 +45,7 @@ function mutate(valid: string, random: () => number): string {
 
 function readInChunks(bytes: Uint8Array, random: () => number): Outcome {
   const parser = new HttpStatusParser()
-  for (let offset = 0; offset < bytes.length; ) {
+  for (let offset = 0; offset < bytes.length;) {
     const end = offset + 1 + Math.floor(random() * 40)
     const outcome = parser.read(bytes.subarray(offset, end))
     if (outcome !== null) return outcome

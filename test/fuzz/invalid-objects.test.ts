@@ -343,7 +343,7 @@ test(`the controller and the speaker start with randomly corrupted objects and r
     ),
   )
 
-  const property = fc.asyncProperty(clusterStates, async (objects) => {
+  const property = fc.property(clusterStates, async (objects) => {
     const cluster = new InMemoryCluster(objects)
     const before = cluster.snapshotAddresses()
     try {

@@ -81,7 +81,7 @@ function buildMutatedResponse(random: () => number): Buffer {
 function splitRandomly(bytes: Buffer, random: () => number): Buffer[] {
   const pieces: Buffer[] = []
   const maxChunkBytes = random() < 0.5 ? 4 : 200
-  for (let offset = 0; offset < bytes.length; ) {
+  for (let offset = 0; offset < bytes.length;) {
     const end = offset + 1 + Math.floor(random() * maxChunkBytes)
     pieces.push(Buffer.from(bytes.subarray(offset, end)))
     offset = end

@@ -44,7 +44,7 @@ for (const name of names) {
     const shuffled = fc.shuffledSubarray(objects, { minLength: objects.length })
 
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         shuffled,
         fc.integer({ min: 0, max: objects.length }),
         fc.boolean(),

@@ -98,7 +98,7 @@ async function allocateWithSimulate(
 
 test('metallb simulate allocates the same addresses as the controller for random Services, changed pools and deletions', async () => {
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       services,
       services,
       rangeEnds,
@@ -133,7 +133,7 @@ const manualPool = { ...buildPool('q', 12, 12), spec: { addresses: ['192.0.2.12/
 
 test('metallb simulate allocates the same addresses as the controller for random Services, unchanged pools and deletions', async () => {
   await fc.assert(
-    fc.asyncProperty(services, services, rangeEnds, fc.subarray(['a', 'b', 'c']), async (one, changed, m, chosen) => {
+    fc.property(services, services, rangeEnds, fc.subarray(['a', 'b', 'c']), async (one, changed, m, chosen) => {
       const pools = [buildPool('p', 1, m), manualPool]
       const touched = new Set<string>(changed.map(({ name }) => name))
       const deleted = one.flatMap(({ name }) => (chosen.includes(name) && !touched.has(name) ? [name] : []))

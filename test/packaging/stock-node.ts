@@ -7,10 +7,10 @@ import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync } 
 import { homedir } from 'node:os'
 import { join } from 'node:path'
 
-export const STOCK_NODE_VERSION = '22.19.0'
+export const STOCK_NODE_VERSION = '26.0.0'
 const SHA512_BY_ARCHITECTURE: Readonly<Record<string, string>> = {
-  x64: 'kjgmAijr2xPcEIrK1eky8L05W9pZcVUYihQbsN99F0zQP6VXX+DlAbSFbVre3bI7oLjtyUd10/vCdCkxfqnysw==',
-  arm64: 'cYjisB4a9etCVWH8g+vV1MrHKBhlLLeB+J0w4TjOxODKgBwtwhTgNSnftU+LJESUWkcn2EwG4GcLRdX8QbMSow==',
+  x64: 'shErYZlvlAWQ1bOJEJyCPnF035NiPBnItTbUQZnn87dO0NKZ/o3tQ7ALrlRDdfUsfIozu8BD5l2fk+ma4ho4NA==',
+  arm64: 'LyrsNqSFVTgO3wZaUlzeXc9Q9JS6Ze3GbbfujcyxAp9i1HXCINeNmnQ2vAyF+h9zys257DQmEnP3C42TRr+d2Q==',
 }
 
 /**

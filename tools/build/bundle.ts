@@ -20,7 +20,7 @@ const ROOT = join(import.meta.dirname, '../..')
  * Oldest Node major version on which the CLI runs. Images use the pinned Node version. The version check uses old
  * JavaScript syntax, so that older versions can print the error.
  */
-const MIN_NODE_VERSION = 22
+const MIN_NODE_VERSION = 26
 /**
  * The names under which the CLI is installed. Each name needs its own file, because npm's shims on Windows pass the
  * path of that file to the program.

@@ -5,16 +5,7 @@
  * Linux, macOS and Windows, and therefore calls no shell and no tar.
  */
 import { execFileSync } from 'node:child_process'
-import {
-  chmodSync,
-  copyFileSync,
-  existsSync,
-  mkdirSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  writeFileSync,
-} from 'node:fs'
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { buffer } from 'node:stream/consumers'
 import { gzipSync } from 'node:zlib'
@@ -31,8 +22,6 @@ type ArchiveEntry = Readonly<{ name: string; content: Buffer | string; isExecuta
 const ROOT = join(import.meta.dirname, '../..')
 export const CLI_OUTPUT_DIRECTORY = join(ROOT, 'build/cli')
 export const NPM_TARBALL = `metallb-cli-${manifest.version}.tgz`
-/** The string in Node's binary by which postject marks it as a single executable application (Node's manual). */
-const SEA_FUSE = 'NODE_SEA_FUSE_fce680ab2cc467b6e072b8b5df1996b2'
 /** The flags of tools/build/compile-bundle. They are repeated here, because that script cannot run on Windows. */
 const REPRODUCIBLE_CACHE_FLAGS = [
   '--hash-seed=1',
@@ -58,7 +47,7 @@ export async function packNpmTarball(cli: string, { name, repositoryUrl }: NpmPa
     description: 'The CLI and kubectl plugin of metallb-ts, a load balancer for bare-metal Kubernetes',
     license: manifest.license,
     ...(repositoryUrl && { repository: { type: 'git', url: `git+${repositoryUrl}.git` } }),
-    engines: { node: '>=22.19' },
+    engines: { node: manifest.engines.node },
     bin,
   }
 
@@ -76,17 +65,16 @@ export async function packNpmTarball(cli: string, { name, repositoryUrl }: NpmPa
 /** Embeds the CLI bundle in a copy of the running Node, at `executable` (Node's "Single executable applications"). */
 function buildExecutable(cli: string, executable: string): void {
   const config = `${executable}.json`
-  const blob = `${executable}.blob`
   const assets = Object.fromEntries(readdirSync(cli).map((file) => [file, join(cli, file)]))
 
   // Only the Node that has made a code cache can use it, so the npm tarball has none.
   run(process.execPath, ...REPRODUCIBLE_CACHE_FLAGS, 'tools/build/code-cache.cjs', dirname(cli))
   for (const cache of ['cli.cache', 'status.cache']) assets[cache] = join(cli, '..', cache)
 
-  // The blob contains the path of the entry point, which is relative so that the checkout's location does not matter.
+  // The executable contains the path of the entry point, which is relative so that the checkout's location does not matter.
   const settings = {
     main: 'tools/build/executable-main.cjs',
-    output: blob,
+    output: executable,
     assets,
     // See bin/metallb.
     execArgv: [
@@ -101,19 +89,10 @@ function buildExecutable(cli: string, executable: string): void {
   }
 
   writeFileSync(config, JSON.stringify(settings))
-  run(process.execPath, '--experimental-sea-config', config)
-
-  copyFileSync(process.execPath, executable)
-  chmodSync(executable, 0o755)
-
-  // Inject the blob into the copy of Node.
-  const isMac = process.platform === 'darwin'
-  if (isMac) run('codesign', '--remove-signature', executable)
-  const flags = ['--sentinel-fuse', SEA_FUSE, ...(isMac ? ['--macho-segment-name', 'NODE_SEA'] : [])]
-  run(process.execPath, 'node_modules/postject/dist/cli.js', executable, 'NODE_SEA_BLOB', blob, ...flags)
+  run(process.execPath, '--build-sea', config)
 
   // Apple silicon runs no unsigned program. An ad hoc signature needs no certificate.
-  if (isMac) run('codesign', '--sign', '-', executable)
+  if (process.platform === 'darwin') run('codesign', '--sign', '-', executable)
 }
 
 function run(program: string, ...args: readonly string[]): void {

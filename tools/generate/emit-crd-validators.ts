@@ -34,7 +34,8 @@ export function createSchemaCompiler(): Ajv {
     code: { source: true, esm: true, formats: _`FORMATS` },
   })
   // `toJsonSchema` turns OBJECT_META_SCHEMA itself into a reference, so it gets a copy, which it converts in full.
-  return ajv.addSchema(toJsonSchema({ ...OBJECT_META_SCHEMA }), METADATA_ID)
+  ajv.addSchema(toJsonSchema({ ...OBJECT_META_SCHEMA }), METADATA_ID)
+  return ajv
 }
 
 /**

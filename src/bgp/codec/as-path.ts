@@ -23,7 +23,7 @@ export function decodeAsPath(bytes: Uint8Array, asBytes: AsnWidthBytes): AsPathS
   const segments: AsPathSegment[] = []
   let total = 0
 
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const type = SEGMENT_TYPES[view.getUint8(at) - 1]
     const count = bytes[at + 1] ?? 0
     const end = at + SEGMENT_HEADER_BYTES + count * asBytes

@@ -70,7 +70,7 @@ export function decodePathAttributes(
  * the NLRI begins (RFC 7606 §4).
  */
 function* splitAttributes(bytes: Uint8Array, errors: UpdateErrorCollector): Generator<RawAttribute> {
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const flags = bytes[at] ?? 0
     const code = bytes[at + 1] ?? 0
     const isExtended = (flags & ATTRIBUTE_FLAGS.extendedLength) !== 0

@@ -49,7 +49,7 @@ export function decodeCapability(code: number, value: Uint8Array): BgpCapability
  */
 export function parseUnsupportedCapabilities(data: Uint8Array): string[] {
   const names = new Set<string>()
-  for (let at = 0; at < data.length; ) {
+  for (let at = 0; at < data.length;) {
     // code 1 | length 1 | value
     const [code, length = 0] = data.subarray(at, at + 2)
     const name = findCapabilityName(code)

@@ -24,7 +24,7 @@ function countAddressBytes(prefixBits: number): number {
  */
 export function decodeNlriPrefixes(bytes: Uint8Array, family: AddressFamily): Cidr[] | null {
   const prefixes: Cidr[] = []
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const prefixBits = bytes[at] ?? 0
     const addressStart = at + 1
     const end = addressStart + countAddressBytes(prefixBits)

@@ -111,7 +111,7 @@ function readParameters(
   format: keyof typeof PARAMETER_HEADER_BYTES,
 ): BgpCapability[] | MalformedMessage {
   const found: BgpCapability[] = []
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const type = bytes[at]
     const firstLengthByte = bytes[at + 1] ?? 0
     const length = format === 'plain' ? firstLengthByte : (firstLengthByte << 8) | (bytes[at + 2] ?? 0)
@@ -130,7 +130,7 @@ function readParameters(
 
 /** Decodes the capabilities of one optional parameter and appends them to `found`. Returns the OPEN error, or null. */
 function readCapabilities(bytes: Uint8Array, found: BgpCapability[]): MalformedMessage | null {
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const code = bytes[at] ?? 0
     const length = bytes[at + 1] ?? 0
     const end = at + 2 + length

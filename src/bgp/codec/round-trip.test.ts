@@ -155,7 +155,7 @@ const PEER_CASES: Readonly<{ peerKind: string; codecOptions: CodecOptions }>[] =
   { peerKind: 'a peer with extended messages', codecOptions: EXTENDED_MESSAGES },
 ]
 for (const { peerKind, codecOptions } of PEER_CASES) {
-  test(`BGP messages round-trip through the codec for ${peerKind}`, () => {
+  test(`BGP messages round-trip through the codec for ${peerKind}`, async () => {
     const message: fc.Arbitrary<BgpMessage> = fc.oneof(
       { arbitrary: update(codecOptions), weight: 6 },
       open,
@@ -163,7 +163,7 @@ for (const { peerKind, codecOptions } of PEER_CASES) {
       refresh,
       endOfRib,
     )
-    fc.assert(
+    await fc.assert(
       fc.property(message, (original) => {
         const written = encodeBgpMessage(original, codecOptions)
         // Records from fast-check have no prototype, whereas their clones do.

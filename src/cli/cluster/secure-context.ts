@@ -10,8 +10,8 @@ const KEY_EXCHANGE_GROUPS = '?*X25519MLKEM768:?*X25519:P-256:P-384:P-521:?SecP38
 
 /** Creates a context that is cheap to connect with. Throws if a certificate or the key is unusable. */
 export function createSecureContext(options: tls.SecureContextOptions): tls.SecureContext {
-  // Each connection of the CLI names its CAs, but Node would still parse its default ones. Node 22.18 lacks this function.
-  if ('setDefaultCACertificates' in tls) tls.setDefaultCACertificates([])
+  // Each connection of the CLI names its CAs, but Node would still parse its default ones.
+  tls.setDefaultCACertificates([])
 
   try {
     return tls.createSecureContext({ ...options, ecdhCurve: KEY_EXCHANGE_GROUPS })

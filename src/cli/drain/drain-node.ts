@@ -33,8 +33,7 @@ export type DrainRequest = Readonly<{
  */
 export type UnconfirmedDrain = Readonly<{ outcome: 'timeout' | 'interrupted' | 'crdOutdated' }>
 export type DrainResult =
-  | Readonly<{ outcome: 'drained'; report: DrainReport; handovers: readonly Handover[] }>
-  | UnconfirmedDrain
+  Readonly<{ outcome: 'drained'; report: DrainReport; handovers: readonly Handover[] }> | UnconfirmedDrain
 
 const POLL_INTERVAL_MS = 500
 /** The other nodes announce before the drained node reports, but their status writes are rate-limited. */

@@ -60,7 +60,7 @@ function formatRestrictions({ spec }: KubeObject): string {
 
 test('findFix keeps every restriction, and the requested pool', async () => {
   const editedKinds = new Set<string>()
-  const property = fc.asyncProperty(CLUSTER, async ({ advertisements, pool, annotations, externalTrafficPolicy }) => {
+  const property = fc.property(CLUSTER, async ({ advertisements, pool, annotations, externalTrafficPolicy }) => {
     const spec = {
       type: 'LoadBalancer',
       ports: [{ port: 80 }],

@@ -88,7 +88,7 @@ class FakeSpeakers {
       await this.#listed
       for (const store of this.#stores) {
         const objects = [...this.#statuses.values()].filter((one) => this.#getStore(one) === store)
-        void [...store.replace(objects.flatMap((one) => store.trim(one) ?? []))]
+        Array.from(store.replace(objects.flatMap((one) => store.trim(one) ?? [])))
       }
     }
     return {

@@ -159,10 +159,10 @@ for (const { name, objects } of [
   { name: 'valid', objects: VALID },
   { name: 'broken', objects: BROKEN },
 ] as const) {
-  test(`loadConfig returns the same result for any object order of a ${name} configuration`, () => {
+  test(`loadConfig returns the same result for any object order of a ${name} configuration`, async () => {
     const expected = loadTestConfig(...objects)
     assert.equal(expected.model === null, name === 'broken')
-    check(
+    await check(
       property(shuffledSubarray([...objects], { minLength: objects.length }), (shuffled) => {
         const loaded = loadTestConfig(...shuffled)
         assert.deepEqual(loaded, expected)
@@ -173,7 +173,7 @@ for (const { name, objects } of [
   })
 }
 
-test('parsing core Kubernetes objects with arbitrary content never throws', () => {
+test('parsing core Kubernetes objects with arbitrary content never throws', async () => {
   const section = jsonValue({ maxDepth: 4 })
   const sections = record({
     spec: section,
@@ -185,7 +185,7 @@ test('parsing core Kubernetes objects with arbitrary content never throws', () =
   })
   const referring = buildPeerObject('p', { passwordSecret: { name: 'x' } })
 
-  check(
+  await check(
     property(sections, constantFrom('x', 'bgpextras'), (content, name) => {
       const kinds = ['Node', 'Namespace', 'Secret', 'ConfigMap'].map((kind) => buildCoreObject(kind, name, content))
       assert.ok(loadTestConfig(referring, ...kinds).problems.every(({ message }) => message.length > 0))

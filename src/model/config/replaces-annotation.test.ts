@@ -193,7 +193,7 @@ for (const { name, objects, expected } of REJECTED_CASES) {
     assert.deepEqual(loadTestConfig(...objects).problems.map(summarizeProblem), expected))
 }
 
-test('property: metallb.io/replaces assigns each address only to the newest pool that contains it', () => {
+test('property: metallb.io/replaces assigns each address only to the newest pool that contains it', async () => {
   const entry = fc.tuple(fc.nat(15), fc.nat(15)).map((ends) => ends.toSorted((a, b) => a - b))
   const property = fc.property(fc.array(entry, { minLength: 2, maxLength: 6 }), (ranges) => {
     const objects = ranges.map(([first, last], at) => {
@@ -212,7 +212,7 @@ test('property: metallb.io/replaces assigns each address only to the newest pool
       )
     }
   })
-  fc.assert(property, { numRuns: 50 })
+  await fc.assert(property, { numRuns: 50 })
 })
 
 test('metallb.io/replaces applies an advertisement for either pool to both while they overlap', () => {

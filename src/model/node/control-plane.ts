@@ -40,8 +40,7 @@ export type ControlPlaneSettings = Readonly<{
 export type ControlPlaneArguments = Readonly<{ address: string; peers: readonly string[]; ports: readonly string[] }>
 
 export type ControlPlaneSettingsResult =
-  | Readonly<{ ok: true; settings: ControlPlaneSettings }>
-  | Readonly<{ ok: false; message: string }>
+  Readonly<{ ok: true; settings: ControlPlaneSettings }> | Readonly<{ ok: false; message: string }>
 
 /** Unspecified, loopback, link-local, multicast, reserved and IPv4-mapped addresses, which no host on a LAN has. */
 const UNUSABLE_NETWORKS = ['0.0.0.0/8', '127.0.0.0/8', '169.254.0.0/16', '224.0.0.0/3', '::/8', 'fe80::/10', 'ff00::/8']

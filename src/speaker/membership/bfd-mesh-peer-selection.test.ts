@@ -52,12 +52,12 @@ test('selectBfdMeshPeers gives the same result with duplicate members or without
   )
 })
 
-test('selectBfdMeshPeers is symmetric, regardless of the order of the members', () => {
+test('selectBfdMeshPeers is symmetric, regardless of the order of the members', async () => {
   const names = fc.uniqueArray(fc.string({ minLength: 1, maxLength: 12, unit: 'grapheme' }), {
     minLength: 2,
     maxLength: 60,
   })
-  fc.assert(
+  await fc.assert(
     fc.property(names, fc.integer(), (members, rotation) => {
       const rotated = [...members.slice(rotation % members.length), ...members.slice(0, rotation % members.length)]
       const [self = ''] = members

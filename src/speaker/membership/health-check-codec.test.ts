@@ -71,8 +71,8 @@ const arbitraryResults: fc.Arbitrary<HealthCheckResults> = fc
   )
   .map((entries) => new Map(entries.map(([check, state]) => [formatHealthCheckKey(check), state])))
 
-test('health check results survive an encode and decode round trip', () => {
-  fc.assert(
+test('health check results survive an encode and decode round trip', async () => {
+  await fc.assert(
     fc.property(arbitraryResults, (checks) =>
       assert.deepEqual(decodeHealthCheckResults(Uint8Array.from(encodeHealthCheckResults(checks))), checks),
     ),
@@ -82,8 +82,8 @@ test('health check results survive an encode and decode round trip', () => {
 const measureEncodedBytes = (checks: readonly HealthCheckKey[], state: HealthCheckResult) =>
   encodeHealthCheckResults(new Map(checks.map((check) => [check, state]))).length
 
-test('selectHealthChecksThatFit returns as many leading health checks as fit the memberlist metadata, regardless of their results', () => {
-  fc.assert(
+test('selectHealthChecksThatFit returns as many leading health checks as fit the memberlist metadata, regardless of their results', async () => {
+  await fc.assert(
     fc.property(arbitraryResults, fc.integer({ min: -5, max: 500 }), (states, maxBytes) => {
       const checks = [...states.keys()]
       const fitting = selectHealthChecksThatFit(checks, maxBytes)

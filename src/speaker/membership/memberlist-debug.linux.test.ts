@@ -107,7 +107,7 @@ test('formatMemberTables replaces terminal escape sequences in member names', ()
   assert.ok(!text.includes('\u001b'))
 })
 
-test('formatMemberTables renders both memberlist debug tables without failing, whatever JSON it receives', () => {
+test('formatMemberTables renders both memberlist debug tables without failing, whatever JSON it receives', async () => {
   const list = fc.array(fc.oneof(fc.jsonValue(), fc.record({ name: fc.string(), ip: fc.string(), port: fc.double() })))
   const response = fc.record({
     memberlistEnabled: fc.jsonValue(),
@@ -115,7 +115,7 @@ test('formatMemberTables renders both memberlist debug tables without failing, w
     members: list,
     leaders: list,
   })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.oneof(response, fc.jsonValue()), (value) => {
       const text = formatMemberTables(value)
       assert.match(text, /^MEMBERS$/m)

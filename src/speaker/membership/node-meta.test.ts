@@ -183,8 +183,8 @@ test('decodeSpeakerMetadata returns null or fewer fields for metadata that is tr
   }
 })
 
-test('decodeSpeakerMetadata does not throw on arbitrary bytes', () => {
-  fc.assert(
+test('decodeSpeakerMetadata does not throw on arbitrary bytes', async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 600 }), (bytes) => {
       decodeSpeakerMetadata(bytes)
       decodeSpeakerMetadata(Uint8Array.from([0x4d, 0x62, 1, ...bytes]))

@@ -16,7 +16,9 @@ test('NftablesFeatureHost reports a missing agent only after two polls, with the
   host.add((agent) => ({
     onServicePlanned() {},
     onServiceDeleted() {},
-    onAgentChange: () => void (agent.state.code === 'absent' && failed.resolve()),
+    onAgentChange: () => {
+      if (agent.state.code === 'absent') failed.resolve()
+    },
     pollStatus: () => ({ findings: [], fields: { pingEnabled: true } }),
     close() {},
   }))

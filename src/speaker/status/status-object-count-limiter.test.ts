@@ -23,8 +23,10 @@ function createFixture(size = LARGE_CLUSTER_SIZE) {
     liveSpeakers: () => speakers,
     isReporter: (service) => reportedHere.has(service),
     isWritten: (service) => written.has(service),
-    publish: (service, content) =>
-      void (content ? published.set(service, content.peers.join()) : published.delete(service)),
+    publish: (service, content) => {
+      if (content) published.set(service, content.peers.join())
+      else published.delete(service)
+    },
   })
   const plan = (content: BgpStatusContent | null, ...services: readonly string[]) => {
     for (const service of services) sampler.set(service, content)

@@ -21,18 +21,14 @@ export const NODE = 'node-1'
  */
 export async function createServices(client: ApiClient, from: number, to: number): Promise<number> {
   const names = Array.from({ length: to - from }, (_, index) => `service-${from + index}`)
-  await forEachConcurrently(names, CLIENTS, async (name) => void (await client.create(buildService(name))))
+  await forEachConcurrently(names, CLIENTS, (name) => client.create(buildService(name)))
   return performance.now()
 }
 
 /** Creates an EndpointSlice for each Service in the range, as the EndpointSlice controller would. */
 export async function createEndpoints(client: ApiClient, from: number, to: number): Promise<void> {
   const names = Array.from({ length: to - from }, (_, index) => `service-${from + index}`)
-  await forEachConcurrently(
-    names,
-    CLIENTS,
-    async (name) => void (await client.create(buildEndpointSlice(name, [NODE]))),
-  )
+  await forEachConcurrently(names, CLIENTS, (name) => client.create(buildEndpointSlice(name, [NODE])))
 }
 
 /** Waits until every Service in the range has an address. Returns the time of the last assignment. */

@@ -53,7 +53,7 @@ export async function bench(): Promise<readonly Measurement[]> {
 
 /** Creates the Nodes, and the ClusterIP Services with about 14,600 endpoints. */
 async function createUnrelatedObjects(client: ApiClient): Promise<void> {
-  await forEachConcurrently(range(NODE_COUNT), CLIENTS, async (index) => void (await client.create(buildNode(index))))
+  await forEachConcurrently(range(NODE_COUNT), CLIENTS, (index) => client.create(buildNode(index)))
   for (const index of range(NAMESPACE_COUNT)) await client.create(buildNamespace(`team-${index}`))
   await forEachConcurrently(range(CLUSTER_IP_COUNT), CLIENTS, async (index) => {
     const [name, namespace] = [`app-${index}`, `team-${index % NAMESPACE_COUNT}`]

@@ -48,7 +48,7 @@ export async function suspendSpeaker(fixture: FailureFixture): Promise<void> {
 /** Lets a speaker run for only 10 ms of every 100 ms, like a Pod that is throttled by its CPU limit. */
 export async function throttleSpeaker(fixture: FailureFixture): Promise<void> {
   const speaker = fixture.getProcess('node-1')
-  for (const endMs = monotonicMs() + 5000; monotonicMs() < endMs; ) {
+  for (const endMs = monotonicMs() + 5000; monotonicMs() < endMs;) {
     speaker.pause()
     await sleep(90)
     speaker.resume()

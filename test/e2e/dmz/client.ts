@@ -92,7 +92,7 @@ async function holdConnection(ip: string): Promise<boolean> {
   const socket = openConnection(ip)
   let isAlive = await request(socket)
   if (isAlive && ++established === job.ips.length * job.count) process.stdout.write('open\n')
-  for (let isLast = false; isAlive && !isLast; ) {
+  for (let isLast = false; isAlive && !isLast;) {
     await sleep(HOLD_INTERVAL_MS)
     isLast = isStopping
     isAlive = await request(socket)

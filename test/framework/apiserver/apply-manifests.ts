@@ -96,7 +96,7 @@ export async function removeCrds(client: ApiClient): Promise<void> {
 export async function forEachConcurrently<T>(
   items: Iterable<T>,
   concurrency: number,
-  work: (item: T) => Promise<void>,
+  work: (item: T) => Promise<unknown>,
 ): Promise<void> {
   const queue = items[Symbol.iterator]()
   const runWorker = async () => {

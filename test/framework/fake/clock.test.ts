@@ -102,7 +102,7 @@ test('SimClock finishes work that spans several event loop iterations before adv
   const loop = new CoalescingTaskRunner(function* () {
     for (let step = 0; step < 4; step++) {
       // Each step exhausts its time slice, as on a busy machine.
-      for (const end = performance.now() + 10; performance.now() < end; );
+      for (const end = performance.now() + 10; performance.now() < end;);
       seenMs.push(clock.monotonicMs())
       yield
     }

@@ -35,7 +35,7 @@ function matchesHostname(hostname: string, queryName: string): boolean {
  * same `seed` gives the same histories.
  */
 export async function checkHostnameHistories(count: number, seed?: number): Promise<void> {
-  const property = fc.asyncProperty(history, async (events) => {
+  const property = fc.property(history, async (events) => {
     const fleet = new SimFleet(CLUSTERS)
     const applied = new Map<string, readonly string[]>()
 

@@ -68,6 +68,7 @@ async function run({ secure, body, connections, ...target }: HttpFloodOptions): 
   for (let connection = 0; connection < connections; connection++) void sendForever()
   process.send?.('begun')
 
+  // oxlint-disable-next-line typescript/no-unsafe-class-instance-assignment -- process is an EventEmitter, but its type is an interface
   await once(process, 'message')
   process.send?.(stats)
 }

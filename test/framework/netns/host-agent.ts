@@ -15,8 +15,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
  * for HTTP errors.
  */
 export type AgentResponse =
-  | { ok: true; body: string }
-  | { ok: false; reason: string; interruption?: 'reset' | 'stalled' }
+  { ok: true; body: string } | { ok: false; reason: string; interruption?: 'reset' | 'stalled' }
 export type AgentRequest =
   | { id: number; type: 'fetch'; url: string; timeoutMs: number; localPort: number }
   /**

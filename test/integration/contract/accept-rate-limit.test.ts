@@ -64,7 +64,7 @@ for (const { family, host, floodSources, other } of FAMILIES) {
       for (let index = 0; index < CONNECTIONS; index++) dial(floodSources[index % floodSources.length] ?? '')
       // Stop counting before dropped SYNs are retransmitted after one second.
       const all = before + CONNECTIONS
-      for (const endMs = performance.now() + 800; accepted.length < all && performance.now() < endMs; ) await sleep(10)
+      for (const endMs = performance.now() + 800; accepted.length < all && performance.now() < endMs;) await sleep(10)
       return accepted.length - before
     }
 

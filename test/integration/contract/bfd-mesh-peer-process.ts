@@ -15,7 +15,9 @@ import { decodeHex } from '../../../src/net/mac-and-hex.ts'
 import { startBfdFastPath } from '../../../src/os/bfd-fast-path.ts'
 
 const [, , address = '', peerAddress = '', key = '', instanceId = address] = process.argv
-const printLine = (line: string) => void (isMainThread && process.stdout.write(`${line}\n`))
+const printLine = (line: string) => {
+  if (isMainThread) process.stdout.write(`${line}\n`)
+}
 const mesh = new BfdMeshSessions({
   fastPath: startBfdFastPath(),
   local: { address, port: 7947 },

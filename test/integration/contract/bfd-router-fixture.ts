@@ -160,7 +160,9 @@ export async function createKernelBfdFixture(at: Readonly<Record<'near' | 'far',
       createVethPairs(peer, [''])
       await waitForLinksUp(String(peer.process.pid))
     },
-    sendRaw: async (spec) => void (await peer.call('sendRaw', spec)),
+    sendRaw: async (spec) => {
+      await peer.call('sendRaw', spec)
+    },
     nowMs: () => performance.now(),
     advance: (ms) => sleep(ms),
     async waitUntil(condition) {

@@ -45,7 +45,10 @@ async function serve(context: TestContext, respond: Responder, [host, requestedP
 
 /** Resolves when the socket closes. The probe must not keep any connection open. */
 const waitForClose = (socket: Socket) =>
-  new Promise<void>((resolve) => void (socket.destroyed ? resolve() : socket.resume().once('close', () => resolve())))
+  new Promise<void>((resolve) => {
+    if (socket.destroyed) resolve()
+    else socket.resume().once('close', () => resolve())
+  })
 
 const probePort = (port: number, path = '/', address: string | null = '127.0.0.1') =>
   createHttpProbe({ address: () => address })({ port, path })

@@ -121,7 +121,9 @@ async function testAdminShutdown(pair: BgpSessionFixture): Promise<void> {
   assert(kind !== 'exabgp' && kind !== 'openbgpd')
   const [end, begin] = SHUTDOWN_COMMANDS[kind](pair.nodeAddress)
   const { upSince } = await pair.waitForEndOfRib()
-  await pair.expectLogLine('maintenance', async () => void (await pair.router.runCommand(end)))
+  await pair.expectLogLine('maintenance', async () => {
+    await pair.router.runCommand(end)
+  })
   await pair.router.runCommand(begin)
   await pair.waitForEndOfRib(upSince)
   await pair.waitForRoutes(matchPrefixes(INITIAL_PREFIXES))

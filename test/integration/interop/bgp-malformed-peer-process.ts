@@ -46,7 +46,7 @@ class ScriptedConnection {
   constructor(script: MalformedPeerScript, socket: Socket) {
     this.#script = script
     this.#socket = socket
-    socket.on('data', (bytes) => this.#onData(bytes))
+    socket.on('data', (bytes: Buffer) => this.#onData(bytes))
     socket.on('error', () => {}) // A `close` event follows.
     socket.on('close', () => printOutcome(script, { type: 'closed' }))
     printOutcome(script, { type: 'connected' })

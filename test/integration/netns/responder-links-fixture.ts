@@ -94,7 +94,7 @@ export async function waitForArpResponders(tap: EthernetTap, ...macs: readonly s
  */
 export async function waitForGratuitousArp(tap: EthernetTap, mac: string, timeoutMs = 5000): Promise<boolean> {
   const kinds = new Set<string>()
-  for (const deadline = performance.now() + timeoutMs; performance.now() < deadline; ) {
+  for (const deadline = performance.now() + timeoutMs; performance.now() < deadline;) {
     for (const frame of decodeArpFrames(await tap.drainWhenIdle(20))) {
       const isGratuitous = frame.destination === BROADCAST_MAC && frame.senderIp === frame.targetIp
       if (isGratuitous && frame.senderMac === mac && frame.senderIp === VIP_NUMBER) kinds.add(frame.operation)

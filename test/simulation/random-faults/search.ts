@@ -70,17 +70,24 @@ function parseSeedRange(text: string): Readonly<{ first: number; last: number }>
  */
 async function checkSeed<Setup, Cluster>(options: SearchOptions<Setup, Cluster>, seed: number): Promise<Set<string>> {
   const exceptions = new Set<string>()
-  const property = fc.asyncProperty(buildHistoryArbitrary(options), (history) =>
+  const property = fc.property(buildHistoryArbitrary(options), (history) =>
     playHistory(options.simulation, history, exceptions),
   )
-  const result = await fc.check(property, {
+  const details = Promise.withResolvers<fc.RunDetails<[History<Setup>]>>()
+  await fc.assert(property, {
     seed,
     numRuns: 1,
-    // Otherwise fast-check prefers the smallest and the largest values in its first run, which is the only one here.
-    unbiased: true,
-    interruptAfterTimeLimit: SHRINK_TIME_LIMIT_MS,
-    markInterruptAsFailure: true,
+    // The default plugins would report a failure, which this function does itself.
+    noDefaultPlugins: true,
+    plugins: [
+      // Otherwise fast-check prefers the smallest and the largest values in its first run, which is the only one here.
+      fc.unbiased(),
+      fc.interruptAfterTimeLimit(SHRINK_TIME_LIMIT_MS, { failOnInterrupt: true }),
+      () => ({ onAllRunsComplete: details.resolve }),
+    ],
   })
+
+  const result = await details.promise
   if (!result.failed) return exceptions
 
   const { counterexample, errorInstance: error } = result

@@ -20,8 +20,7 @@ export const MIGRATION_TIMING: ProbeTiming = { intervalMs: 150, initialProbes: 1
 
 /** `holder` is a MAC address, or the name of a local interface. */
 export type AddressUsage =
-  | Readonly<{ state: 'checking' | 'free' }>
-  | Readonly<{ state: 'used'; holder: string; isLocal: boolean }>
+  Readonly<{ state: 'checking' | 'free' }> | Readonly<{ state: 'used'; holder: string; isLocal: boolean }>
 
 const CONTROL_ADDRESSES = 4
 /** A single control address may be the holder's own, so its reply would not prove proxy ARP. */

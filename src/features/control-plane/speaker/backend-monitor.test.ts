@@ -30,7 +30,12 @@ function startMonitor(servers: Servers = {}) {
         const outcome = (environment.servers[host] ?? READY)(path)
         if (outcome) queueMicrotask(() => onOutcome(outcome))
       }
-      return { send, close: () => void seen.openProbes-- }
+      return {
+        send,
+        close: () => {
+          seen.openProbes--
+        },
+      }
     },
     onSelected: (address) => seen.selected.push(address),
     onStates() {},

@@ -55,8 +55,7 @@ export type ControlPlaneResources = Readonly<{
 }>
 
 export type AcquireResult =
-  | (Readonly<{ ok: true }> & ControlPlaneResources)
-  | Readonly<{ ok: false; problem: ControlPlaneProblem }>
+  (Readonly<{ ok: true }> & ControlPlaneResources) | Readonly<{ ok: false; problem: ControlPlaneProblem }>
 
 /** Starts watching the interfaces, and creates a responder that uses only the one in the network of the VIP. */
 export function openHost(

@@ -49,7 +49,9 @@ async function startProber(count: number, hasSeenDirectServerReturn = false) {
     clock,
     log: createLog('info', (line) => messages.push(JSON.parse(line).msg)),
   })
-  prober.listen((_, current) => void (current && isDataPathFailure(current.outcome) && reported.add(current.service)))
+  prober.listen((_, current) => {
+    if (current && isDataPathFailure(current.outcome)) reported.add(current.service)
+  })
   const set = (service: string, fields: Partial<DataPathTargetSpec> = {}) => {
     specs.set(service, { ...SPEC, address: service, ...fields })
     prober.onServicePlanned(service)

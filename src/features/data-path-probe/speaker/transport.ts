@@ -30,11 +30,7 @@ export type DataPathTransportOptions = Readonly<{
  *   direct server return, the reply of a Pod on this node never appears on an interface.
  */
 export type DataPathAttemptOutcome =
-  | 'ok'
-  | 'noPeerOnLink'
-  | 'noReplyWithEbpf'
-  | 'pending'
-  | Exclude<DataPathFailure, 'intermittent'>
+  'ok' | 'noPeerOnLink' | 'noReplyWithEbpf' | 'pending' | Exclude<DataPathFailure, 'intermittent'>
 
 type Destination = Pick<DataPathAssignment, 'address' | 'node' | 'nextHop' | 'nodeAddress' | 'isBalanced'>
 type ResolvedMac = Readonly<{ mac: Promise<string | null>; atMs: number }>

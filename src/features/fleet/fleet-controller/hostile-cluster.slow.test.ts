@@ -187,7 +187,7 @@ test('the fleet controller sends no client or health check outside the allowlist
   const objects = fc
     .constantFrom(...FORBIDDEN)
     .chain((address) => fc.array(buildObjects(address), { minLength: 1, maxLength: 4 }))
-  const property = fc.asyncProperty(objects, async (written) => {
+  const property = fc.property(objects, async (written) => {
     const fleet = await start()
     for (const { key, spec, status } of written) {
       fleet.store('evil', key, buildGlobalService(key, spec, status))

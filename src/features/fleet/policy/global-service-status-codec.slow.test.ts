@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import * as fc from 'fast-check'
 import { parseGlobalServiceStatus, serializeGlobalServiceStatus } from './global-service-status-codec.ts'
 
-test('parseGlobalServiceStatus never throws on arbitrary input', () => {
+test('parseGlobalServiceStatus never throws on arbitrary input', async () => {
   const key = fc.constantFrom(
     'cluster',
     'members',
@@ -27,7 +27,7 @@ test('parseGlobalServiceStatus never throws on arbitrary input', () => {
   })).any
 
   const property = fc.property(fc.dictionary(key, value), (status) => {
-    const parsed = parseGlobalServiceStatus({ cluster: 'b', ...status })
+    const parsed = parseGlobalServiceStatus(Object.assign({ cluster: 'b' }, status))
     if (parsed) {
       assert.deepEqual(
         parseGlobalServiceStatus(serializeGlobalServiceStatus(parsed))?.report.cluster,
@@ -36,5 +36,5 @@ test('parseGlobalServiceStatus never throws on arbitrary input', () => {
     }
   })
 
-  fc.assert(property, { numRuns: 1000 })
+  await fc.assert(property, { numRuns: 1000 })
 })

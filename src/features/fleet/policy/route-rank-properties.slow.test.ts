@@ -110,7 +110,7 @@ function* evaluateSteps(
 }
 
 for (const policy of ['all', 'failover', 'weighted'] as const) {
-  test(`with policy ${policy}, the statuses of remote clusters never lower the BGP route preference of a healthy cluster`, () => {
+  test(`with policy ${policy}, the statuses of remote clusters never lower the BGP route preference of a healthy cluster`, async () => {
     const property = fc.property(scenarioArbitrary, fc.constantFrom(...NAMES), (scenario, self) => {
       const setup = { service: { ...SERVICE, policy }, self, previous: null }
       const baseline = evaluateSteps(scenario, setup, [])
@@ -126,7 +126,7 @@ for (const policy of ['all', 'failover', 'weighted'] as const) {
         assert.deepEqual([status.report, status.problems], [report, value?.status.problems])
       }
     })
-    fc.assert(property, { numRuns: 1000 })
+    await fc.assert(property, { numRuns: 1000 })
   })
 }
 

@@ -79,7 +79,9 @@ test('runRevert in native mode stops after the first node until the operator con
 test('runRevert in native mode remembers the confirmation when it resumes', async () => {
   const cluster = new FakeRevertCluster({ bgpMode: 'native' })
   cluster.context.answer = true
-  cluster.api.onWrite(({ name }) => void (name === 'old-n2' && cluster.context.interrupt()))
+  cluster.api.onWrite(({ name }) => {
+    if (name === 'old-n2') cluster.context.interrupt()
+  })
   assert.equal(await cluster.run(), 2)
   assert.equal(await cluster.run(), 0)
   assert.deepEqual(listAskedNodes(cluster), ['n1'])

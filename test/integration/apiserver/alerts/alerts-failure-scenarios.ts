@@ -103,11 +103,7 @@ function buildServiceFailures(fixture: AlertsFixture): Readonly<Record<string, F
     const names = Array.from({ length: count }, (_, at) => `${poolName}-${at}`)
     await forEachConcurrently(names, 8, async (name) => await fixture.createService(name, poolName))
     return async () =>
-      await forEachConcurrently(
-        names,
-        8,
-        async (name) => void (await cluster.client.request('DELETE', `${SERVICES_PATH}/${name}`)),
-      )
+      await forEachConcurrently(names, 8, (name) => cluster.client.request('DELETE', `${SERVICES_PATH}/${name}`))
   }
   return {
     'alerts when a pool is exhausted': {

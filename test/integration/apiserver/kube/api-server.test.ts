@@ -100,7 +100,7 @@ test("the test harness's API server keeps its objects and its address after a ki
 test('a watch from a compacted resourceVersion ends with 410 Gone', async () => {
   const { metadata } = await server.client.list('/api/v1/services')
   const names = Array.from({ length: 20 }, (_, index) => `later-${index}`)
-  await forEachConcurrently(names, 4, async (name) => void (await server.client.create(buildService(name))))
+  await forEachConcurrently(names, 4, (name) => server.client.create(buildService(name)))
   await server.compactEtcd()
   await server.restart()
   const events = server.client.watch('/api/v1/services', metadata.resourceVersion, AbortSignal.timeout(10_000))

@@ -43,7 +43,7 @@ after(async () => {
 
 async function createServices(count: number): Promise<string[]> {
   const names = Array.from({ length: count }, (_, index) => `web-${++round}-${index}`)
-  await forEachConcurrently(names, 4, async (name) => void (await server.client.create(buildService(name))))
+  await forEachConcurrently(names, 4, (name) => server.client.create(buildService(name)))
   return names
 }
 

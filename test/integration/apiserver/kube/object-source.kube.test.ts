@@ -103,7 +103,9 @@ defineObjectSourceTests('API server', async () => ({
       clock: systemClock,
       random: Math.random,
     }),
-  apply: async (manifest) => void (await server.client.apply(toApiManifest(manifest))),
+  apply: async (manifest) => {
+    await server.client.apply(toApiManifest(manifest))
+  },
   delete: async (manifest) => await server.client.delete(toApiManifest(manifest)),
   close: deleteAllObjects,
 }))

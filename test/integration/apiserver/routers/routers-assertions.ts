@@ -140,7 +140,9 @@ export async function cutRouterLink(
     '}',
   ]
   await fixture.host(name).run(['nft', '-f', '-'], `${rules.join('\n')}\n`)
-  return async () => void (await fixture.host(name).run(['nft', 'delete', 'table', 'ip', 'cut']))
+  return async () => {
+    await fixture.host(name).run(['nft', 'delete', 'table', 'ip', 'cut'])
+  }
 }
 
 async function formatSpeakerPeers(fixture: RoutersFixture): Promise<string> {

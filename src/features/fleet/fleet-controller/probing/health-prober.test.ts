@@ -102,7 +102,10 @@ for (const attackers of [1, 20]) {
       random: () => 0.3,
       onChange() {},
       probe(address, _check, onEnd) {
-        if (address === INVALID_ADDRESS) return void started.hanging++
+        if (address === INVALID_ADDRESS) {
+          started.hanging++
+          return
+        }
         started.healthy++
         onEnd({ reason: '', isUnresponsive: false })
       },

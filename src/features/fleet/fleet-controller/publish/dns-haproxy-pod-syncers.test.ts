@@ -25,7 +25,12 @@ function createFixture(...initialPods: readonly Pod[]) {
   const state = { opened: 0, closed: 0, follows: false }
   const syncers = new DnsOrHaproxySyncerManager({
     servers: { pods: () => (state.follows ? null : pods.list('dns')), keyDirectory: '' },
-    createSyncer: () => ({ failure: initialPods[state.opened++]?.[1] ?? '', close: () => void state.closed++ }),
+    createSyncer: () => ({
+      failure: initialPods[state.opened++]?.[1] ?? '',
+      close: () => {
+        state.closed++
+      },
+    }),
     clock,
     onChange: () => {},
   })
