@@ -10,7 +10,7 @@ const ESCAPED = String.raw`\u001b]0;OWNED\u0007\u009b2J\u000d\u0008\u202e forged
 function createTerminal({ isTTY = false, env = {} }: Readonly<{ isTTY?: boolean; env?: NodeJS.ProcessEnv }> = {}) {
   const [stdin, output] = [Object.assign(new PassThrough(), { isTTY }), Object.assign(new PassThrough(), { isTTY })]
   const io = createTerminalIo({ stdin, stdout: output, stderr: output, env })
-  return { io, stdin, readOutput: () => String(output.read() ?? '') }
+  return { io, stdin, readOutput: () => String(output.read(output.readableLength) ?? '') }
 }
 
 for (const method of ['print', 'warn', 'showProgress'] as const) {
