@@ -15,8 +15,7 @@ export class RefCountedInterner<T extends Readonly<{ key: string }>> {
 
   /** Adds a reference to the interned value with the given key and returns it. Calls `create` if there is none. */
   internByKey(key: string, create: (key: string) => T): T {
-    const entry = this.#entries.get(key) ?? { value: create(key), refCount: 0 }
-    this.#entries.set(key, entry)
+    const entry = this.#entries.getOrInsertComputed(key, () => ({ value: create(key), refCount: 0 }))
     entry.refCount++
     return entry.value
   }

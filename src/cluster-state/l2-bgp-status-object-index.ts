@@ -153,8 +153,7 @@ export class L2BgpStatusObjectIndex implements ObjectStore {
 
     oldGroup?.tallies.delete(name)
     if (!isRemoval) {
-      const group = nodeGroups.get(peers) ?? this.#createGroup(node, peers)
-      nodeGroups.set(peers, group)
+      const group = nodeGroups.getOrInsertComputed(peers, () => this.#createGroup(node, peers))
       group.tallies.set(name, this.#hooks.onAdded(service, group))
     }
 

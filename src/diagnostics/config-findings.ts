@@ -48,8 +48,7 @@ const CAUSES_BY_CONTEXT = new WeakMap<LintContext, ReadonlyMap<string, readonly 
 
 /** Returns the findings that would explain why a pool is not advertised: a typo, or selectors that match no Node. */
 export function listAdvertisementCauses(pool: string, context: LintContext): readonly CauseReference[] {
-  const causes = CAUSES_BY_CONTEXT.get(context) ?? indexAdvertisementCauses(context)
-  CAUSES_BY_CONTEXT.set(context, causes)
+  const causes = CAUSES_BY_CONTEXT.getOrInsertComputed(context, () => indexAdvertisementCauses(context))
   return causes.get(pool) ?? []
 }
 

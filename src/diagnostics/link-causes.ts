@@ -86,8 +86,7 @@ export class CauseLinker {
     const entry = this.#snapshot.notAnnounced?.get(row.service)
     const nodeKey = entry ? `node ${entry.node}` : ''
     const cacheKey = `${code} ${row.pool} ${nodeKey}`
-    const causedBy = this.#causes.get(cacheKey) ?? this.#listCauses(code, row.pool ?? '', entry)
-    this.#causes.set(cacheKey, causedBy)
+    const causedBy = this.#causes.getOrInsertComputed(cacheKey, () => this.#listCauses(code, row.pool ?? '', entry))
 
     // Only a speaker's `status.notAnnounced` entry has a message that fits several Services. Without an entry, the
     // findings are merged by pool, unless the problem lies with the Service's own Pods.

@@ -92,9 +92,7 @@ function createCauseFinder(findings: readonly Finding[]): (causes?: readonly Cau
 
   return (causes) => {
     if (!causes) return []
-    const found = cache.get(causes) ?? causes.flatMap(lookUp)
-    cache.set(causes, found)
-    return found
+    return cache.getOrInsertComputed(causes, () => causes.flatMap(lookUp))
   }
 }
 

@@ -56,11 +56,7 @@ const addressTextCache = new WeakMap<Uint8Array, string>()
 export function toMemberView(member: Member): MemberView {
   const { name, port, meta, state, incarnation, sinceMs, lastAckMs, reachableVia } = member
 
-  let address = addressTextCache.get(member.address)
-  if (address === undefined) {
-    address = formatMemberAddress(member.address)
-    addressTextCache.set(member.address, address)
-  }
+  const address = addressTextCache.getOrInsertComputed(member.address, () => formatMemberAddress(member.address))
 
   return { name, address, port, meta, state, incarnation, sinceMs, lastAckMs, reachableVia }
 }

@@ -48,10 +48,8 @@ export class PendingServiceQueue {
     this.#entries.set(service.key, { waiter, queue, pools })
 
     for (const pool of pools) {
-      const queues = this.#queues.get(pool) ?? new Map<string, Waiter[]>()
-      this.#queues.set(pool, queues)
-      const waiters = queues.get(queue) ?? []
-      queues.set(queue, waiters)
+      const queues = this.#queues.getOrInsertComputed(pool, () => new Map<string, Waiter[]>())
+      const waiters = queues.getOrInsert(queue, [])
       waiters.splice(findQueueIndex(waiters, waiter), 0, waiter)
     }
   }

@@ -315,12 +315,7 @@ export class PoolAddressUsageTracker {
   }
 
   #getSharedIndex(key: string): SharedAddressIndex {
-    let shared = this.#shared.get(key)
-    if (!shared) {
-      shared = new SharedAddressIndex()
-      this.#shared.set(key, shared)
-    }
-    return shared
+    return this.#shared.getOrInsertComputed(key, () => new SharedAddressIndex())
   }
 }
 

@@ -103,8 +103,10 @@ export class ClaimedAddressTable {
   }
 
   #adjustRefCounts({ ip, interfaces, namedInterfaces = [] }: AddressClaim, delta: 1 | -1): void {
-    const refCounts = this.#refCounts.get(ip) ?? { allInterfaces: 0, interfaces: new Map<string, number>() }
-    this.#refCounts.set(ip, refCounts)
+    const refCounts = this.#refCounts.getOrInsertComputed(ip, () => ({
+      allInterfaces: 0,
+      interfaces: new Map<string, number>(),
+    }))
 
     if (interfaces === 'all') refCounts.allInterfaces += delta
 

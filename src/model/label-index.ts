@@ -68,9 +68,7 @@ export class LabelIndex<T extends LabeledObject = LabeledObject> {
   /** Returns the sorted names of the objects that match any of the selectors. An empty list matches every object. */
   select(selectors: readonly Selector[]): ReadonlySet<string> {
     const key = JSON.stringify(selectors)
-    const names = this.#results.get(key) ?? new Set(this.#listMatches(selectors))
-    this.#results.set(key, names)
-    return names
+    return this.#results.getOrInsertComputed(key, () => new Set(this.#listMatches(selectors)))
   }
 
   #listMatches(selectors: readonly Selector[]): readonly string[] {

@@ -235,8 +235,7 @@ function collectAddress(bytes: Uint8Array, addressesByLink: Map<number, Addresse
   if (!localIp || (flags & NOT_USABLE) !== 0) return
 
   const index = view.getUint32(IFADDRMSG.indexAt, LITTLE_ENDIAN)
-  const addresses = addressesByLink.get(index) ?? { linkLocal: null, others: [] }
-  addressesByLink.set(index, addresses)
+  const addresses = addressesByLink.getOrInsertComputed(index, () => ({ linkLocal: null, others: [] }))
 
   if (isLinkLocal(localIp)) {
     const createdCs = readUint32(attributes.get(ADDR_CACHE_INFO)?.subarray(CREATED_OFFSET, CREATED_OFFSET + 4)) ?? 0

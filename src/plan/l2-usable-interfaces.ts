@@ -14,9 +14,7 @@ const NETWORKS_CACHE = new WeakMap<Link, readonly Cidr[]>()
 
 /** Returns the networks to which one link is attached. */
 export function listLinkNetworks(link: Link): readonly Cidr[] {
-  const networks = NETWORKS_CACHE.get(link) ?? listAttachedNetworks([link])
-  NETWORKS_CACHE.set(link, networks)
-  return networks
+  return NETWORKS_CACHE.getOrInsertComputed(link, () => listAttachedNetworks([link]))
 }
 
 /** Returns the neighbor protocols that a pool's addresses need: ARP for IPv4, and NDP for IPv6. */

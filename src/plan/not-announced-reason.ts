@@ -138,8 +138,7 @@ export type NotAnnouncedReporterContext = PlanContext &
  * speaker knows whether another is alive, so all of them report.
  */
 export function isNotAnnouncedReporter(key: string, { clusterState, node }: PlanContext): boolean {
-  const reporters = REPORTER_CACHE.get(clusterState) ?? listReporters(clusterState)
-  REPORTER_CACHE.set(clusterState, reporters)
+  const reporters = REPORTER_CACHE.getOrInsertComputed(clusterState, () => listReporters(clusterState))
   if (reporters.length === 0) return true
 
   const index = hash('sha256', key, 'buffer').readUInt32BE() % reporters.length

@@ -42,8 +42,7 @@ export function sampleMatchingNodes(
   { seed, count }: Readonly<{ seed: string; count: number }>,
   predicate: (node: string) => boolean,
 ): string[] {
-  const all = nodeArrayCache.get(nodes) ?? [...nodes]
-  nodeArrayCache.set(nodes, all)
+  const all = nodeArrayCache.getOrInsertComputed(nodes, () => [...nodes])
 
   const start = crc32(seed)
   const found: string[] = []

@@ -101,8 +101,7 @@ export class SharedNodeSelector {
     const selections = new Map<Representative, Selection>()
     for (const { sharer, getPenalty, addresses } of ranked) {
       const nodes = findNodes(addresses)
-      const shared = sharedByNodes.get(nodes) ?? { nodes, members: [] }
-      sharedByNodes.set(nodes, shared)
+      const shared = sharedByNodes.getOrInsertComputed(nodes, () => ({ nodes, members: [] }))
 
       const isEligible = (node: string) => getPenalty(node) !== null
       const isMember = nodes.values().some(isEligible)
@@ -157,8 +156,7 @@ const findDistinctSharers = memoize((sharers: Sharers, model: ConfigModel) => {
 
     const ips = [...assigned.ips.keys()]
     const needs = JSON.stringify([ips, service.annotations, backends, getNames(l2), getNames(bgp)])
-    const oldest = oldestByNeeds.get(needs) ?? { ...sharer, ips }
-    oldestByNeeds.set(needs, oldest)
+    const oldest = oldestByNeeds.getOrInsertComputed(needs, () => ({ ...sharer, ips }))
     representatives.set(service.key, oldest)
     allBackends.add(backends)
   }

@@ -74,8 +74,7 @@ export class EndpointReadinessDelay {
 
   /** Starts or restarts the delay for the endpoints that the Service with this key has on one node. */
   #start(key: string, node: string): void {
-    const timers = this.#timers.get(key) ?? new Map<string, Timer>()
-    this.#timers.set(key, timers)
+    const timers = this.#timers.getOrInsertComputed(key, () => new Map<string, Timer>())
     timers.get(node)?.cancel()
 
     const expire = () => {

@@ -210,11 +210,7 @@ function buildFieldTree(paths: readonly string[]): FieldTree {
   const root: FieldTree = new Map()
   for (const path of paths) {
     let node = root
-    for (const key of path.split('.')) {
-      const child: FieldTree = node.get(key) ?? new Map()
-      node.set(key, child)
-      node = child
-    }
+    for (const key of path.split('.')) node = node.getOrInsertComputed(key, () => new Map())
   }
   return root
 }

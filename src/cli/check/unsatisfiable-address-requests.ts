@@ -216,8 +216,7 @@ function* checkDuplicateRequests(
   usages: Map<string, ServicesSharingAddress>,
 ): Generator<Problem> {
   for (const address of requestedIps) {
-    const usage = usages.get(address) ?? new ServicesSharingAddress()
-    usages.set(address, usage)
+    const usage = usages.getOrInsertComputed(address, () => new ServicesSharingAddress())
 
     const conflict = usage.findConflict(service.key, sharing)
     if (!conflict) {

@@ -132,8 +132,9 @@ export class SynSender {
       this.#portCounter++
 
       try {
-        const socket = this.#sockets.get(family) ?? openTcpSynSocket(family, this.#sequencePrefix, bypassesTc)
-        this.#sockets.set(family, socket)
+        const socket = this.#sockets.getOrInsertComputed(family, () =>
+          openTcpSynSocket(family, this.#sequencePrefix, bypassesTc),
+        )
         return { socket, sourcePort, releasePort: reserveSourcePort(source, sourcePort) }
       } catch (thrown) {
         if (!(thrown instanceof OperationalError)) throw thrown

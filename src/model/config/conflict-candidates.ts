@@ -12,11 +12,7 @@ export function* listConflictCandidates<T>(
 
   const positionsByKey = new Map<unknown, number[]>()
   for (const [position, item] of items.entries()) {
-    const lists = Array.from(listKeys(item), (key) => {
-      const positions = positionsByKey.get(key) ?? []
-      positionsByKey.set(key, positions)
-      return positions
-    })
+    const lists = Array.from(listKeys(item), (key) => positionsByKey.getOrInsert(key, []))
 
     // If most items have many keys in common, taking all earlier items is cheaper than merging the lists.
     const isDense = lists.reduce((sum, { length }) => sum + length, 0) >= position

@@ -137,8 +137,7 @@ function* restrictToNodes({ peers, bgpByPool }: BgpConfig, nodes: NodeNames): Ge
   // Objects with equal selectors share one set of nodes, and go on sharing it.
   const intersections = new Map<NodeNames, NodeNames>()
   const restrict = <T extends Readonly<{ nodes: NodeNames }>>(item: T): readonly T[] => {
-    const remaining = intersections.get(item.nodes) ?? item.nodes.intersection(nodes)
-    intersections.set(item.nodes, remaining)
+    const remaining = intersections.getOrInsertComputed(item.nodes, () => item.nodes.intersection(nodes))
     return remaining.size > 0 ? [{ ...item, nodes: remaining }] : []
   }
 

@@ -15,9 +15,7 @@ export class RouterIdCache {
     if (peer.routerId) return Number(peer.routerId.bits)
 
     const name = getBgpPeerNameOfSession(peer.name)
-    const id = this.#ids.get(name) ?? selectRouterId(peer, node, links)
-    this.#ids.set(name, id)
-    return id
+    return this.#ids.getOrInsertComputed(name, () => selectRouterId(peer, node, links))
   }
 
   rename(from: string, to: string): void {

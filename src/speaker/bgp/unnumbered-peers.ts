@@ -66,8 +66,7 @@ export class UnnumberedPeerDiscovery {
    */
   #assignSlots(link: string, establishedAddresses: ReadonlySet<string | undefined>): readonly string[] {
     const advertising = this.#routers?.listRouters(link) ?? []
-    const slots = this.#slots.get(link) ?? []
-    this.#slots.set(link, slots)
+    const slots = this.#slots.getOrInsert(link, [])
 
     const isGone = (router: string) => !advertising.includes(router) && !establishedAddresses.has(`${router}%${link}`)
     const newRouters = advertising.filter((router) => !slots.includes(router))

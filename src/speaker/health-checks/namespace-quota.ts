@@ -36,8 +36,7 @@ export class HealthCheckNamespaceQuota {
   /** Records that a Service, given as `namespace/name`, requests a health check. */
   add(check: HealthCheckKey, service: string): void {
     const namespace = parseNamespace(service)
-    const byNamespace = this.#servicesByCheck.get(check) ?? new Map<string, Set<string>>()
-    this.#servicesByCheck.set(check, byNamespace)
+    const byNamespace = this.#servicesByCheck.getOrInsertComputed(check, () => new Map<string, Set<string>>())
 
     const services = byNamespace.get(namespace) ?? new Set<string>()
     services.add(service)

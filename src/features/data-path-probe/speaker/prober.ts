@@ -98,8 +98,7 @@ export class DataPathProber {
 
   /** Queues a Service whose plan, ports or endpoints may have changed, so that its targets are updated later. */
   onServicePlanned(service: string): void {
-    const isChange = this.#outdatedServices.get(service) ?? this.#isRunning
-    this.#outdatedServices.set(service, isChange)
+    this.#outdatedServices.getOrInsert(service, this.#isRunning)
     this.#scheduleSync(SYNC_DELAY_MS)
   }
 

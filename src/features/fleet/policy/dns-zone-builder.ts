@@ -171,7 +171,5 @@ function replaceClaim<T>(claims: Map<string, Claim<T>>, key: string, source: T &
 }
 
 function getRecords({ source, records }: Claim<unknown>, hostname: string): readonly DnsRecordSet[] {
-  const found = records.get(hostname) ?? buildHostnameRecords(hostname, source)
-  records.set(hostname, found)
-  return found
+  return records.getOrInsertComputed(hostname, () => buildHostnameRecords(hostname, source))
 }

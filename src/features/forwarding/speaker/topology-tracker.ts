@@ -55,9 +55,7 @@ export class ForwardingTopologyTracker {
 
   /** Returns whether the rp_filter of `link` is strict. */
   isStrict(link: string): boolean {
-    const isStrict = this.#strictLinks.get(link) ?? this.#options.kernel.isStrict(link)
-    this.#strictLinks.set(link, isStrict)
-    return isStrict
+    return this.#strictLinks.getOrInsertComputed(link, () => this.#options.kernel.isStrict(link))
   }
 
   /**

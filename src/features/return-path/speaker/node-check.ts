@@ -53,9 +53,7 @@ export function readRouting(links: LinkMonitor): NodeRouting {
     },
     hasSpecificGatewayRoute(link, family) {
       const key = `${family} ${link}`
-      const found = specificRoutes.get(key) ?? hasSpecificGatewayRoute(link, family)
-      specificRoutes.set(key, found)
-      return found
+      return specificRoutes.getOrInsertComputed(key, () => hasSpecificGatewayRoute(link, family))
     },
   }
 }

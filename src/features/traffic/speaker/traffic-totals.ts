@@ -169,11 +169,14 @@ export class TrafficTotals {
     const isDeleted = !this.#keysByService.has(service)
     if (isDeleted || increases.every((value) => value === 0)) return
 
-    let totals = this.#totals.get(service)
-    if (!totals) {
-      totals = { service, packetsIn: 0, packetsOut: 0, bytesIn: 0, bytesOut: 0, connections: 0 }
-      this.#totals.set(service, totals)
-    }
+    const totals = this.#totals.getOrInsertComputed(service, () => ({
+      service,
+      packetsIn: 0,
+      packetsOut: 0,
+      bytesIn: 0,
+      bytesOut: 0,
+      connections: 0,
+    }))
 
     for (const [index, name] of TRAFFIC_COUNTERS.entries()) totals[name] += increases[index] ?? 0
   }

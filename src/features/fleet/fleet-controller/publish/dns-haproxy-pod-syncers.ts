@@ -75,8 +75,9 @@ export class DnsOrHaproxySyncerManager<F extends DnsOrHaproxyPodSyncer> {
     }
 
     const results = [...desired].map(([key, { host, isReady }]) => {
-      const syncer = this.#syncers.get(key) ?? createSyncer(new DnsOrHaproxyControlClient(host, servers.keyDirectory))
-      this.#syncers.set(key, syncer)
+      const syncer = this.#syncers.getOrInsertComputed(key, () =>
+        createSyncer(new DnsOrHaproxyControlClient(host, servers.keyDirectory)),
+      )
       return { isReady, reason: syncer.failure === '' ? '' : `Pod ${key}: ${syncer.failure}` }
     })
 
