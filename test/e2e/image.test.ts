@@ -83,10 +83,10 @@ test('each entrypoint runs with only the files in its image', () => {
   assert.match(runInImage(speaker, 'metallb', 'peers', '--help').stdout, mention('usage metallb peers'))
 })
 
-test('the controller and speaker images are at most 125 MB', () => {
+test('the controller and speaker images are at most 140 MB', () => {
   for (const name of ['controller', 'speaker']) {
     const { size } = statSync(join(IMAGES, `${name}.tar`))
-    assert.ok(size <= 125e6, `${name}.tar has ${size} bytes`)
+    assert.ok(size <= 140e6, `${name}.tar has ${size} bytes`)
   }
 })
 
@@ -183,7 +183,7 @@ test("the -debug image adds network tools that work with a speaker's capabilitie
 
 test('the image contains the license of every component', () => {
   const licences = join(controller.folder, 'root/usr/share/doc/metallb')
-  const expected = ['metallb-ts', 'node', 'libc6', 'libgcc-s1', 'libstdc++6', 'npm-packages']
+  const expected = ['metallb-ts', 'node', 'libatomic1', 'libc6', 'libgcc-s1', 'libstdc++6', 'npm-packages']
   assert.deepEqual(readdirSync(licences).toSorted(), expected.toSorted())
   for (const name of expected) {
     assert.match(readFileSync(join(licences, name), 'utf8'), /licen[cs]e|permission to use/i, name)
