@@ -191,18 +191,18 @@ test('every diagram is rendered and fits a small laptop, and changes its colours
     assert.ok(counts.length > 0)
     const waitForDiagrams = (count: number, color: string) =>
       page.waitForFunction(
-        `[...document.querySelectorAll('.diagram svg')].filter((svg) => svg.innerHTML.includes('${color}')).length === ${count}`,
+        `[...document.querySelectorAll('.diagram svg')].filter((svg) => svg.outerHTML.includes('${color}')).length === ${count}`,
       )
     for (const { path, count } of counts) {
       // A click on a link keeps the application, and so mermaid is loaded only once.
       const link = `Object.assign(document.createElement('a'), { href: '${SITE}${getPageUrl(path)}' })`
       await page.evaluate(`document.body.appendChild(${link}).click()`)
       await page.locator(`a[href="${REPOSITORY}/blob/HEAD/${path}"]`).waitFor()
-      await waitForDiagrams(count, '#1f2328')
+      await waitForDiagrams(count, '#ddf4ff')
       assert.equal(await countOverflowPx(page, '.diagram'), 0, path)
     }
     await page.getByRole('switch', { name: 'dark theme' }).click()
-    await waitForDiagrams(counts.at(-1)?.count ?? 0, '#f0f6fc')
+    await waitForDiagrams(counts.at(-1)?.count ?? 0, '#16304f')
   }))
 
 test('on a phone, the menu opens a page, and neither pages nor wide tables scroll sideways', () =>

@@ -2,7 +2,7 @@
 /// <reference types="vite/client" />
 /** Renders a mermaid code block in the browser, and again whenever the colour scheme changes. */
 import type { Mermaid } from 'mermaid'
-// This is mermaid's own bundle as a static file, which spares the build from bundling a hundred packages.
+// This is mermaid's own bundle as a static file, which spares the build from bundling its packages.
 import mermaidUrl from 'mermaid/dist/mermaid.min.js?url'
 import { useData } from 'vitepress'
 import { defineComponent, h, onMounted, ref, watch } from 'vue'
