@@ -19,6 +19,11 @@ const MANY_TENANTS = 10 * FEW_TENANTS
 
 /** A change that affects no decision may cost at most this many times as much with ten times the tenants. */
 const MAX_IDLE_CHANGE_GROWTH = 2
+/**
+ * A review loads the configuration four times, which takes linear time. With many tenants, however, the results outlive
+ * the daemons' small young generation, and garbage collection adds more than half. Quadratic growth would give 100.
+ */
+const MAX_WEBHOOK_GROWTH = 20
 /** The longest time without yielding that ARCHITECTURE.md allows. */
 const MAX_PAUSE_MS = 20
 /**
@@ -86,7 +91,7 @@ function buildTenantRows(daemon: (typeof DAEMONS)[number]): readonly Row[] {
 export const DAEMON_ROWS: readonly Row[] = [
   ...START_SHAPES.flatMap((shape) => DAEMONS.map((daemon) => buildStartRow(shape, daemon))),
   buildChangeRow('controller, an unselected Namespace', MAX_IDLE_CHANGE_GROWTH, ({ namespace }) => namespace),
-  buildChangeRow('webhook, a change of a pool', MAX_GROWTH, ({ webhook }) => webhook),
+  buildChangeRow('webhook, a change of a pool', MAX_WEBHOOK_GROWTH, ({ webhook }) => webhook),
   {
     name: 'webhook with 2,000 tenants: longest time without yielding, less garbage collection',
     measure: async (launcher) => checkOwnPause((await getTenants(launcher, MANY_TENANTS)).webhookProfile),
