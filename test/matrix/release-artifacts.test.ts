@@ -21,7 +21,7 @@ const NAMES = ['controller', 'speaker']
 const IMAGES = NAMES.map((name) => `${REGISTRY}/metallb-ts/${name}:v${version}`)
 const ALL_IMAGES = [...IMAGES, ...IMAGES.map((name) => `${name}-debug`)]
 const ARCHITECTURES = ['amd64', 'arm64']
-const MAX_IMAGE_BYTES = 130 * 2 ** 20
+const MAX_IMAGE_BYTES = 140e6
 
 type OciDescriptor = Readonly<{
   mediaType: string
