@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Warns when an object is applied that is valid, but will probably not do what its author wants. */
 
-import { lintIneffectiveRestrictions } from '../diagnostics/lint/ineffective-restrictions.ts'
-import { buildLintWarning, listMetallbObjects } from '../diagnostics/lint/lint-context.ts'
-import { lintNodeSelectors } from '../diagnostics/lint/node-selectors.ts'
 import type { Problem } from '../lib/config-problem.ts'
 import { getObjectKey, getObjectRefKey, type KubeObject } from '../lib/kube-object.ts'
 import { mapInSteps } from '../lib/steps.ts'
+import { lintIneffectiveRestrictions } from '../lint/ineffective-restrictions.ts'
+import { buildLintWarning, listMetallbObjects } from '../lint/lint-context.ts'
+import { lintNodeSelectors } from '../lint/node-selectors.ts'
 import { listAcknowledgedCodes } from '../model/config/acknowledgement-annotation.ts'
 import { loadConfigInSteps } from '../model/config/load-config.ts'
 import { formatList } from '../model/message-format.ts'

@@ -6,7 +6,7 @@ import { buildManagedFields } from '../../test/framework/builders/managed-fields
 import { NAMESPACE } from '../../test/framework/builders/model/kube-objects.ts'
 import { createDiagnosedCluster, publishReport } from '../../test/framework/fake/diagnosed-cluster.ts'
 import { CONTROLLER_REPORT_CONFIG_MAP, CONTROLLER_REPORT_KEY } from '../cluster-state/controller-report.ts'
-import { parseAccessEvents } from '../diagnostics/access-problems.ts'
+import { parseAccessEvents } from '../findings/access-problems.ts'
 import { CONFIG_MAPS, LEASES, PODS } from '../kube/api-resources.ts'
 import { formatApiTime } from '../lib/time-format.ts'
 import { CONTROLLER_LEASE } from './cluster/installation.ts'

@@ -7,7 +7,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { assertCommandsAgree, SCENARIOS } from '../../test/framework/builders/diagnostics/failure-scenarios.ts'
-import { formatObjects } from '../diagnostics/finding.ts'
+import { formatObjects } from '../findings/finding.ts'
 
 for (const { name, scenario, expected } of SCENARIOS) {
   test(`metallb status, doctor and explain report the same findings for one cluster state: ${name}`, async () => {

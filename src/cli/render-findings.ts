@@ -4,8 +4,8 @@
  * `explain`.
  */
 
-import { describeCode } from '../diagnostics/catalogue.ts'
-import { type Finding, type FindingLayout, layOutFinding, needsAttention } from '../diagnostics/finding.ts'
+import { describeCode } from '../findings/catalogue.ts'
+import { type Finding, type FindingLayout, layOutFinding, needsAttention } from '../findings/finding.ts'
 import { sanitizeForTerminal } from '../lib/text-table.ts'
 import { type TerminalLayout, wrapText } from './terminal.ts'
 

@@ -2,8 +2,8 @@
 /** Defines the view of the cached objects that the diagnostics read. */
 
 import type { ConfigStore } from '../daemon/config-store.ts'
-import type { TopicFindings } from '../diagnostics/controller-findings.ts'
 import type { ServiceAnnouncer, UnreadableInputs } from '../diagnostics/status-response.ts'
+import type { TopicFindings } from '../findings/controller-findings.ts'
 import type { PoolCounters } from '../ipam/allocation-table.ts'
 import type { ExcludedAddresses } from '../ipam/infrastructure-addresses.ts'
 import type { ReservationStore } from '../ipam/reservation-store.ts'

@@ -3,7 +3,7 @@
 
 import { isDeepStrictEqual } from 'node:util'
 import * as v from 'valibot'
-import { type NotAnnouncedEntry, parseNotAnnouncedStatus } from '../diagnostics/not-announced-report.ts'
+import { type NotAnnouncedEntry, parseNotAnnouncedStatus } from '../findings/not-announced-report.ts'
 import type { ObjectWatchEvent } from '../lib/kube-object.ts'
 import type { ConfigurationStateStatus } from '../model/resources.generated.ts'
 import { type EntriesOf, lenientObject, RawList } from '../model/schema.ts'

@@ -7,8 +7,8 @@
 
 import type { CoreV1Event } from '@kubernetes/client-node'
 import { SPEAKER_POD_LABEL_SELECTORS } from '../daemon/speaker-pods.ts'
-import { formatRemediation, type Remediation } from '../diagnostics/finding.ts'
 import { quoteShellArgument } from '../diagnostics/suggested-object-edit.ts'
+import { formatRemediation, type Remediation } from '../findings/finding.ts'
 import type { KubeApi } from '../kube/api.ts'
 import { type ApiResource, EVENTS, PODS } from '../kube/api-resources.ts'
 import { listPage } from '../kube/objects.ts'

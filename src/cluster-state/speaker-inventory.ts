@@ -3,8 +3,8 @@
 
 import type { V1Pod } from '@kubernetes/client-node'
 import { isSpeakerContainerRunning, isSpeakerPod, isStandby, listUpstreamSpeakerNodes } from '../daemon/speaker-pods.ts'
-import { CONDITION_TYPE_PREFIX, type FixedSeverityCode, GOSSIP_BLOCKED_CODES } from '../diagnostics/catalogue.ts'
 import type { RunningSpeakers, SpeakerFlags, SpeakerInterfaceProblems } from '../diagnostics/cluster-facts.ts'
+import { CONDITION_TYPE_PREFIX, type FixedSeverityCode, GOSSIP_BLOCKED_CODES } from '../findings/catalogue.ts'
 import type { CustomResource, Json } from '../lib/kube-json.ts'
 import type { ConfigurationStateStatus } from '../model/resources.generated.ts'
 

@@ -15,7 +15,7 @@ import type {
   ServiceCacheChange,
 } from '../cluster-state/service-cache.ts'
 import { StatusWriteQueue } from '../daemon/status-write-queue.ts'
-import type { AccessProblem } from '../diagnostics/access-problems.ts'
+import type { AccessProblem } from '../findings/access-problems.ts'
 import type { PoolCounters } from '../ipam/allocation-table.ts'
 import { type AddressConflictWarning, type AllocationDecision, Allocator } from '../ipam/allocator.ts'
 import { ALLOCATED_FROM_POOL_ANNOTATION, type ConvergeResult } from '../ipam/converge-service.ts'

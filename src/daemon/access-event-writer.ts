@@ -12,7 +12,7 @@ import {
   type AccessProblem,
   type AccessReport,
   buildAccessFindings,
-} from '../diagnostics/access-problems.ts'
+} from '../findings/access-problems.ts'
 import { hasKubeErrorCode, type KubeApi, KubeError } from '../kube/api.ts'
 import { CONFIGURATION_STATES, EVENTS } from '../kube/api-resources.ts'
 import { getApiVersion } from '../kube/api-versions.ts'

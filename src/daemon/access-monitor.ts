@@ -4,7 +4,7 @@
  * is denied (docs/dev/design/api-client.md#access-checks).
  */
 import { isDeepStrictEqual } from 'node:util'
-import { type AccessProblem, type AccessReport, buildAccessFindings } from '../diagnostics/access-problems.ts'
+import { type AccessProblem, type AccessReport, buildAccessFindings } from '../findings/access-problems.ts'
 import { hasKubeErrorCode, type KubeApi, KubeError, type KubeRequest } from '../kube/api.ts'
 import type { ObservedInformer } from '../kube/informer-health.ts'
 import {

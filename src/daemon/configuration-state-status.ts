@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 
 import { isDeepStrictEqual } from 'node:util'
-import { type AccessReport, buildAccessFindings } from '../diagnostics/access-problems.ts'
-import { CONDITION_TYPE_PREFIX } from '../diagnostics/catalogue.ts'
-import { type Finding, formatRemediation } from '../diagnostics/finding.ts'
-import { buildSpeakerFindingsStatus } from '../diagnostics/speaker-findings.ts'
+import { type AccessReport, buildAccessFindings } from '../findings/access-problems.ts'
+import { CONDITION_TYPE_PREFIX } from '../findings/catalogue.ts'
+import { type Finding, formatRemediation } from '../findings/finding.ts'
+import { buildSpeakerFindingsStatus } from '../findings/speaker-findings.ts'
 import { convertCodeToApiReason } from '../lib/event-condition-reason.ts'
 import { findCondition } from '../lib/kube-object.ts'
 import { formatApiTime } from '../lib/time-format.ts'

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Derives a daemon's access problems from its missing permissions and its informers, with one problem for each cause. */
-import { type AccessProblem, parseAccessProblems } from '../diagnostics/access-problems.ts'
+import { type AccessProblem, parseAccessProblems } from '../findings/access-problems.ts'
 import { SERVICE_CIDRS } from '../kube/api-resources.ts'
 import type { InformerHealth } from '../kube/informer-health.ts'
 import { formatRequiredPermission, type RequiredPermission } from '../kube/self-access-review.ts'

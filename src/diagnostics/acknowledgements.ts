@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Decides which warnings an administrator has acknowledged, and builds the command that acknowledges one. */
 
+import { type Finding, getAffectedObjectNames } from '../findings/finding.ts'
 import { ACKNOWLEDGED_WARNINGS_ANNOTATION, type KubeObject } from '../lib/kube-object.ts'
 import { listAcknowledgedCodes } from '../model/config/acknowledgement-annotation.ts'
-import { type Finding, getAffectedObjectNames } from './finding.ts'
 import { quoteShellArgument } from './suggested-object-edit.ts'
 
 /** The part of a finding or of a configuration problem that decides whether it is acknowledged. */

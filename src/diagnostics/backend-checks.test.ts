@@ -2,7 +2,8 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { describeRefusedPorts, findClosedTargetPorts, type TargetPortProbe } from './backend-checks.ts'
+import type { TargetPortProbe } from '../findings/service-backends.ts'
+import { describeRefusedPorts, findClosedTargetPorts } from './backend-checks.ts'
 
 const REFUSALS: Readonly<Record<string, readonly TargetPortProbe[]>> = {
   'all Pods refuse the only port': [{ target: 80, result: 'refused' }],

@@ -1,18 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Converts configuration problems to findings, with the kubectl commands that fix them. */
 
+import { adoptFindingCode, type CauseReference, type Finding, formatObjectLabel } from '../findings/finding.ts'
 import { formatProblem, type Problem } from '../lib/config-problem.ts'
 import type { KubeObject } from '../lib/kube-object.ts'
 import { asRecord } from '../lib/unstructured.ts'
+import { type LintContext, listMetallbObjects, NOOP_PROBLEM_REPORTER } from '../lint/lint-context.ts'
+import { excludeInfrastructureAddresses } from '../lint/pool-overlaps.ts'
 import { isManagedByController } from '../model/config/managed-by.ts'
 import { selectPools } from '../model/config/resolve-selectors.ts'
 import { LabelIndex } from '../model/label-index.ts'
 import { getNames } from '../model/message-format.ts'
 import { CONTROL_PLANE_LABELS, EXCLUDE_FROM_LB_LABEL } from '../model/node/node.ts'
 import type { L2AdvertisementSpec, LabelSelector } from '../model/resources.generated.ts'
-import { adoptFindingCode, type CauseReference, type Finding, formatObjectLabel } from './finding.ts'
-import { type LintContext, listMetallbObjects, NOOP_PROBLEM_REPORTER } from './lint/lint-context.ts'
-import { excludeInfrastructureAddresses } from './lint/pool-overlaps.ts'
 import { applyObjectEdit, quoteShellArgument } from './suggested-object-edit.ts'
 import { buildTypoPatch } from './typo-corrections.ts'
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Lists the checks that `metallb doctor` runs against a live cluster, in output order. */
 
-import type { FixedSeverityCode } from './catalogue.ts'
+import type { FixedSeverityCode } from '../findings/catalogue.ts'
 import { AGGREGATE_CHECK } from './checks/aggregates.ts'
 import { BGP_CHECKS } from './checks/bgp.ts'
 import type { DoctorCheck } from './checks/check.ts'

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Computes the exit status of `status`, `doctor` and `explain`. */
 
-import { type Finding, needsAttention } from './finding.ts'
+import { type Finding, needsAttention } from '../findings/finding.ts'
 
 /**
  * Returns 1 if there is an error or an unacknowledged warning, else 2 if something is unknown, else 0. `unknown` holds

@@ -3,9 +3,10 @@
  * Defines the result of `metallb explain`, which explains the state of one
  * Service, address, pool, peer or node.
  */
+
+import type { FindingCode } from '../findings/catalogue.ts'
+import type { Finding, Remediation } from '../findings/finding.ts'
 import { formatList } from '../model/message-format.ts'
-import type { FindingCode } from './catalogue.ts'
-import type { Finding, Remediation } from './finding.ts'
 
 export const EXPLAINED_KINDS = ['service', 'address', 'pool', 'peer', 'node'] as const
 export type ExplainedKind = (typeof EXPLAINED_KINDS)[number]

@@ -6,6 +6,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { V1ServiceSpec } from '@kubernetes/client-node'
 import * as v from 'valibot'
+import { adoptFindingCode, type Finding, getAffectedObjectNames } from '../findings/finding.ts'
 import { parseAllocationRequest } from '../ipam/allocation-request.ts'
 import type { KubeObject } from '../lib/kube-object.ts'
 import { asRecord, type UnstructuredObject } from '../lib/unstructured.ts'
@@ -16,7 +17,6 @@ import type { BGPAdvertisementSpec, L2AdvertisementSpec } from '../model/resourc
 import { type EntriesOf, lenientObject, RawList } from '../model/schema.ts'
 import type { Service } from '../model/service/service.ts'
 import { parseIp } from '../net/ip.ts'
-import { adoptFindingCode, type Finding, getAffectedObjectNames } from './finding.ts'
 import type { ObjectEdit } from './suggested-object-edit.ts'
 import { buildTypoPatch } from './typo-corrections.ts'
 

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Adds typed fields to findings, which say which findings have the same cause. */
 
-import { describeCode, type FindingCode } from './catalogue.ts'
+import { describeCode, type FindingCode } from '../findings/catalogue.ts'
+import type { DATA_PATH_FAILED_CODE } from '../findings/data-path-result.ts'
+import { type CauseReference, type Finding, getAffectedObjectNames, type ObjectLabel } from '../findings/finding.ts'
+import { fillPlaceholders, type NotAnnouncedEntry } from '../findings/not-announced-report.ts'
+import { buildNotAnnouncedRemediation } from '../findings/remediation-hints.ts'
 import type { FullSnapshot } from './checks/check.ts'
 import { listAdvertisementCauses } from './config-findings.ts'
-import type { DATA_PATH_FAILED_CODE } from './data-path-result.ts'
-import { type CauseReference, type Finding, getAffectedObjectNames, type ObjectLabel } from './finding.ts'
-import { fillPlaceholders, type NotAnnouncedEntry } from './not-announced-report.ts'
-import { buildNotAnnouncedRemediation } from './remediation-hints.ts'
 import { listUnresponsiveNodes } from './speaker-liveness.ts'
 import type { ServiceStatusRow } from './status-response.ts'
 

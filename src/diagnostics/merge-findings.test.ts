@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { adoptFindingCode, type Finding, type ObjectLabel } from './finding.ts'
+import { adoptFindingCode, type Finding, type ObjectLabel } from '../findings/finding.ts'
 import { mergeFindings } from './merge-findings.ts'
 
 const build = (code: string, object: ObjectLabel, fields: Partial<Finding> = {}): Finding => ({

@@ -1,17 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Merges findings so that each cause is reported once. It compares typed fields, and never looks into a message. */
 
-import { formatPluralizedCount } from '../lib/plural.ts'
-import { endSentence } from '../lib/sentences.ts'
-import { formatList } from '../model/message-format.ts'
-import { describeCode } from './catalogue.ts'
+import { describeCode } from '../findings/catalogue.ts'
 import {
   type CauseReference,
   compareFindings,
   type Finding,
   getAffectedObjectNames,
   needsAttention,
-} from './finding.ts'
+} from '../findings/finding.ts'
+import { formatPluralizedCount } from '../lib/plural.ts'
+import { endSentence } from '../lib/sentences.ts'
+import { formatList } from '../model/message-format.ts'
 
 /** One cause. `members` are the findings that report the cause, and `symptoms` are the findings that it explains. */
 export type MergedFinding = Readonly<{ finding: Finding; members: readonly Finding[]; symptoms: readonly Finding[] }>

@@ -1,15 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Runs the doctor checks and merges their results into one list of findings, deduplicated by root cause. */
 
-import { Acknowledgements } from './acknowledgements.ts'
-import type { CheckOutcome, DoctorCheck, FullSnapshot } from './checks/check.ts'
 import {
   type CheckGroup,
   type Finding,
   getAffectedObjectNames,
   namesUnresponsiveNode,
   needsAttention,
-} from './finding.ts'
+} from '../findings/finding.ts'
+import { Acknowledgements } from './acknowledgements.ts'
+import type { CheckOutcome, DoctorCheck, FullSnapshot } from './checks/check.ts'
 import { CauseLinker } from './link-causes.ts'
 import { type MergedFinding, mergeFindings } from './merge-findings.ts'
 import { type DiagnosticInput, findUnreadableReason } from './status-response.ts'

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Says which clients spec.loadBalancerSourceRanges admits to each address of a Service. */
 
+import { createFinding, type Finding } from '../findings/finding.ts'
 import { formatList } from '../model/message-format.ts'
 import type { Service } from '../model/service/service.ts'
 import { findSourceRestriction } from '../model/service/source-ranges.ts'
 import { IP_FAMILY_NAMES, type IpFamily, parseIp } from '../net/ip.ts'
 import { formatCidr } from '../net/prefix.ts'
-import { createFinding, type Finding } from './finding.ts'
 
 /** Returns a remark for each address that only some clients reach. */
 export function describeSourceRestrictions(service: Service): readonly string[] {

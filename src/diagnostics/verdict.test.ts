@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { buildNodeRow } from '../../test/framework/builders/diagnostics/cluster-snapshot.ts'
+import type { Finding } from '../findings/finding.ts'
 import { computeExitStatus } from './exit-status.ts'
-import type { Finding } from './finding.ts'
 import type { ServiceState, ServiceStatusRow } from './status-response.ts'
 import { formatVerdict, type VerdictInput } from './verdict.ts'
 

@@ -1,9 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Summarizes the status of a cluster in the one sentence with which `status` and the web UI begin. */
 
-import { formatPluralizedCount } from '../lib/plural.ts'
-import { formatList } from '../model/message-format.ts'
-import { computeExitStatus } from './exit-status.ts'
 import {
   type Finding,
   getAffectedObjectNames,
@@ -11,7 +8,10 @@ import {
   namesFailingController,
   namesUnresponsiveNode,
   needsAttention,
-} from './finding.ts'
+} from '../findings/finding.ts'
+import { formatPluralizedCount } from '../lib/plural.ts'
+import { formatList } from '../model/message-format.ts'
+import { computeExitStatus } from './exit-status.ts'
 import { findNodesWithDeadSpeaker } from './speaker-liveness.ts'
 import {
   type DiagnosticInput,

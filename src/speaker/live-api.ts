@@ -3,7 +3,7 @@
  * Implements the speaker's part of the live API: its BGP sessions, on-demand TCP probes, and the endpoints of the
  * features.
  */
-import type { TcpProbeResult } from '../diagnostics/tcp-probe-result.ts'
+import type { TcpProbeResult } from '../findings/tcp-probe-result.ts'
 import type { KubeApi } from '../kube/api.ts'
 import { SERVICES } from '../kube/api-resources.ts'
 import { listPage } from '../kube/objects.ts'

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 import type { ConfigStore } from '../daemon/config-store.ts'
-import { ENTRY_PLACEHOLDERS, type NotAnnouncedEntry, toNotAnnouncedEntry } from '../diagnostics/not-announced-report.ts'
+import { ENTRY_PLACEHOLDERS, type NotAnnouncedEntry, toNotAnnouncedEntry } from '../findings/not-announced-report.ts'
 import type { L2Responder } from '../l2/responder.ts'
 import type { Ip } from '../net/ip.ts'
 import type { PlanDependencyIndex } from '../plan/dependency-index.ts'

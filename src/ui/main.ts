@@ -6,13 +6,9 @@
 
 import { computeExitStatus } from '../diagnostics/exit-status.ts'
 import type { ExplainResponse } from '../diagnostics/explain-response.ts'
-import {
-  type AnnouncerChangeRow,
-  type AnnouncerChangesResponse,
-  type StatusResponse,
-  type UiStatusResponse,
-} from '../diagnostics/status-response.ts'
+import type { AnnouncerChangesResponse, StatusResponse, UiStatusResponse } from '../diagnostics/status-response.ts'
 import { formatVerdict } from '../diagnostics/verdict.ts'
+import type { AnnouncerChangeRow } from '../findings/node-assigned-event.ts'
 import { capitalize } from '../lib/sentences.ts'
 import { formatTime } from '../lib/time-format.ts'
 import { pickClusterPanelData, renderClusterPanel, renderExplanationPanel } from './detail-panel.ts'

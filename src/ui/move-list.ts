@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-import type { AnnouncerChangeRow, ServiceStatusRow } from '../diagnostics/status-response.ts'
+import type { ServiceStatusRow } from '../diagnostics/status-response.ts'
+import type { AnnouncerChangeRow } from '../findings/node-assigned-event.ts'
 import { formatTime } from '../lib/time-format.ts'
 import { createElement, createMutedParagraph, type DomChild } from './dom.ts'
 import { buildSelectionHref, type UiSelection } from './selection.ts'

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Renders each finding in the web UI as a heading, the affected objects, its advice and a command to copy. */
 
-import { describeCode, type FindingCode } from '../diagnostics/catalogue.ts'
+import type { CodeDocs } from '../diagnostics/status-response.ts'
+import { describeCode, type FindingCode } from '../findings/catalogue.ts'
 import {
   compareFindings,
   type Finding,
@@ -9,8 +10,7 @@ import {
   layOutFinding,
   needsAttention,
   type Remediation,
-} from '../diagnostics/finding.ts'
-import type { CodeDocs } from '../diagnostics/status-response.ts'
+} from '../findings/finding.ts'
 import { splitSentences } from '../lib/sentences.ts'
 import { createElement, createMutedParagraph, type DomChild } from './dom.ts'
 import { buildSelectionHref } from './selection.ts'

@@ -5,8 +5,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { parseAllDocuments } from 'yaml'
-import { ACCESS_EVENT_REASON, ACCESS_RESTORED_REASON } from '../../src/diagnostics/access-problems.ts'
-import { GOSSIP_BLOCKED_CODES } from '../../src/diagnostics/catalogue.ts'
+import { ACCESS_EVENT_REASON, ACCESS_RESTORED_REASON } from '../../src/findings/access-problems.ts'
+import { GOSSIP_BLOCKED_CODES } from '../../src/findings/catalogue.ts'
 import { convertCodeToApiReason } from '../../src/lib/event-condition-reason.ts'
 import { listRepoFiles, readRepoFile } from './repo-files.ts'
 

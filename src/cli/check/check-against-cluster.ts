@@ -2,11 +2,11 @@
 /** Implements `metallb check --cluster`, which validates manifests as a change to the objects in a live cluster. */
 
 import { buildImpactWarnings } from '../../admission/impact-warnings.ts'
-import { buildLintWarning } from '../../diagnostics/lint/lint-context.ts'
 import { SERVICES } from '../../kube/api-resources.ts'
 import type { Problem } from '../../lib/config-problem.ts'
 import { getObjectKey, getObjectRefKey, type KubeObject } from '../../lib/kube-object.ts'
 import { runToCompletion } from '../../lib/steps.ts'
+import { buildLintWarning } from '../../lint/lint-context.ts'
 import type { ManifestObjects } from '../../manifests/merge-objects.ts'
 import { COMPATIBILITY_MODES } from '../../model/service/compatibility.ts'
 import { parseService } from '../../model/service/service.ts'

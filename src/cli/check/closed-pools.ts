@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Checks for Services that hold an address of a pool whose namespaceSelectors match no Namespace. */
 
-import { buildLintWarning, type LintContext, listMetallbObjects } from '../../diagnostics/lint/lint-context.ts'
 import { AllocationTable } from '../../ipam/allocation-table.ts'
 import type { Problem } from '../../lib/config-problem.ts'
+import { buildLintWarning, type LintContext, listMetallbObjects } from '../../lint/lint-context.ts'
 import { parseIp } from '../../net/ip.ts'
 import { listNamespacesWithUnknownLabels } from '../api-server-defaults.ts'
 

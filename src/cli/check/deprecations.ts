@@ -2,9 +2,9 @@
 /** Checks for deprecated API versions and annotations, the unsupported legacy ConfigMap, and unknown annotations. */
 
 import * as v from 'valibot'
-import { buildLintWarning, type LintContext, listMetallbObjects } from '../../diagnostics/lint/lint-context.ts'
 import { formatFieldPath, type Problem } from '../../lib/config-problem.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
+import { buildLintWarning, type LintContext, listMetallbObjects } from '../../lint/lint-context.ts'
 import { quoteUserString } from '../../model/message-format.ts'
 import { ServiceSpecFields, StringMap } from '../../model/object-schemas.ts'
 import { BGP_PEER_API_V1BETA1, BGP_PEER_API_V1BETA2 } from '../../model/peer/convert-bgp-peer-version.ts'

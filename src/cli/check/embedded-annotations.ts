@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Checks the annotations that a Gateway, a HelmRelease or another object passes on to a Service. */
-import type { LintContext } from '../../diagnostics/lint/lint-context.ts'
+
 import type { AllocationErrorCode } from '../../ipam/allocation-error.ts'
 import type { AllocationTable } from '../../ipam/allocation-table.ts'
 import { formatFieldPath, type Problem } from '../../lib/config-problem.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
+import type { LintContext } from '../../lint/lint-context.ts'
 import type { ManifestObjects } from '../../manifests/merge-objects.ts'
 import { parseService } from '../../model/service/service.ts'
 import { suggestAnnotation } from '../../model/service/service-annotations.ts'

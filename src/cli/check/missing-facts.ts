@@ -2,10 +2,10 @@
 /** Finds the facts on which the result of `check` depends, but which the manifests do not contain. */
 
 import * as v from 'valibot'
-import type { ClusterNetwork, LintContext } from '../../diagnostics/lint/lint-context.ts'
-import { loadAndLintReservations } from '../../diagnostics/lint/reservations.ts'
 import { buildObjectKey, getObjectKey, RESERVATION_KIND } from '../../lib/kube-object.ts'
 import { pluralize } from '../../lib/plural.ts'
+import type { ClusterNetwork, LintContext } from '../../lint/lint-context.ts'
+import { loadAndLintReservations } from '../../lint/reservations.ts'
 import { formatList, formatNamedList } from '../../model/message-format.ts'
 import { ServiceCidrSpecFields } from '../../model/object-schemas.ts'
 import { RESERVATION_ANNOTATION } from '../../model/pool/reservation.ts'

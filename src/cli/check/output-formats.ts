@@ -3,7 +3,7 @@
 
 import { isAbsolute, sep } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { needsAttention } from '../../diagnostics/finding.ts'
+import { needsAttention } from '../../findings/finding.ts'
 import type { Problem } from '../../lib/config-problem.ts'
 import { formatPluralizedCount } from '../../lib/plural.ts'
 import { sanitizeForTerminal } from '../../lib/text-table.ts'

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Defines the report that `check` produces and the names of its output formats. */
-import { needsAttention } from '../../diagnostics/finding.ts'
+import { needsAttention } from '../../findings/finding.ts'
 import type { Problem } from '../../lib/config-problem.ts'
 import { splitSentences } from '../../lib/sentences.ts'
 import { sanitizeForTerminal } from '../../lib/text-table.ts'

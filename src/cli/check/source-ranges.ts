@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Checks for Services whose source ranges leave an IP family open to all clients. */
 
-import { buildLintWarning, type LintContext } from '../../diagnostics/lint/lint-context.ts'
 import { explainOpenFamily } from '../../diagnostics/source-restrictions.ts'
 import type { Problem } from '../../lib/config-problem.ts'
 import { buildObjectKey, getObjectKey } from '../../lib/kube-object.ts'
+import { buildLintWarning, type LintContext } from '../../lint/lint-context.ts'
 import { IP_FAMILY_NAMES } from '../../net/ip.ts'
 import { listPossibleFamilies } from '../api-server-defaults.ts'
 import { findClusterFamilies } from './missing-facts.ts'

@@ -4,8 +4,6 @@
  * isolation against an empty allocation table, so any error found here would persist even if addresses were freed.
  */
 
-import { buildLintWarning, type LintContext } from '../../diagnostics/lint/lint-context.ts'
-import { loadAndLintReservations } from '../../diagnostics/lint/reservations.ts'
 import {
   type AllocationError,
   BACKENDS_RULE,
@@ -26,6 +24,8 @@ import { findPendingMoveSourceService } from '../../ipam/reservation-policy.ts'
 import { getStatusAddresses } from '../../ipam/service-address-index.ts'
 import { formatFieldPath, type Problem } from '../../lib/config-problem.ts'
 import { buildObjectKey, getObjectKey, type KubeObject, RESERVATION_KIND } from '../../lib/kube-object.ts'
+import { buildLintWarning, type LintContext } from '../../lint/lint-context.ts'
+import { loadAndLintReservations } from '../../lint/reservations.ts'
 import { FLEET_ADDRESS_ANNOTATION } from '../../model/fleet/fleet-annotations.ts'
 import { formatList, quoteUserString } from '../../model/message-format.ts'
 import { RESERVATION_ANNOTATION } from '../../model/pool/reservation.ts'

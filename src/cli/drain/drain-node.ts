@@ -4,7 +4,7 @@
  * speaker takes part, so this works while no controller runs.
  */
 
-import { hasFinding } from '../../diagnostics/speaker-findings.ts'
+import { hasFinding } from '../../findings/speaker-findings.ts'
 import { NODES } from '../../kube/api-resources.ts'
 import { patchObject } from '../../kube/objects.ts'
 import { formatTime } from '../../lib/time-format.ts'

@@ -6,8 +6,8 @@
 
 import type { V1Node } from '@kubernetes/client-node'
 import { type L2BgpStatusObject, reportsAnnouncement } from '../../cluster-state/l2-bgp-status-object-index.ts'
-import type { FixedSeverityCode } from '../../diagnostics/catalogue.ts'
-import { hasFinding } from '../../diagnostics/speaker-findings.ts'
+import type { FixedSeverityCode } from '../../findings/catalogue.ts'
+import { hasFinding } from '../../findings/speaker-findings.ts'
 import {
   CONFIGURATION_STATES,
   type ConfigurationStateObject,

@@ -10,7 +10,7 @@ import {
   publishReport,
 } from '../../../test/framework/fake/diagnosed-cluster.ts'
 import { hashBackendSpec } from '../../cluster-state/controller-report.ts'
-import { parsePodSummary } from '../../diagnostics/backend-checks.ts'
+import { parsePodSummary } from '../../findings/service-backends.ts'
 import { ADDRESS_ASSIGNED_CONDITION } from '../../ipam/service-status.ts'
 import { CONFIGURATION_STATES, ENDPOINT_SLICES, NODES, PODS, SERVICES } from '../../kube/api-resources.ts'
 import { ObjectTrimmer } from '../../kube/trim-cached-objects.ts'

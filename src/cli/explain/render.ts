@@ -5,7 +5,7 @@
  */
 
 import type { ExplainFact, ExplainResponse, ExplainStep } from '../../diagnostics/explain-response.ts'
-import { compareFindings, type Remediation } from '../../diagnostics/finding.ts'
+import { compareFindings, type Remediation } from '../../findings/finding.ts'
 import { capitalize, endSentence, splitSentences } from '../../lib/sentences.ts'
 import { sanitizeForTerminal } from '../../lib/text-table.ts'
 import { formatApproximateAge, formatTime } from '../../lib/time-format.ts'

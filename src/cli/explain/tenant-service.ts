@@ -6,17 +6,17 @@
 
 import type { CoreV1Event, V1Endpoint, V1EndpointSlice, V1Service } from '@kubernetes/client-node'
 import {
-  DATA_PATH_EVENT_INTERVAL_MS,
-  DATA_PATH_FAILED_CODE,
-  DATA_PATH_PROBE_ANNOTATION,
-  DATA_PATH_REPORT_INTERVAL_MS,
-} from '../../diagnostics/data-path-result.ts'
-import {
   buildFact,
   type ExplainFact,
   type ExplainResponse,
   WITHOUT_ENDPOINTS_FACT,
 } from '../../diagnostics/explain-response.ts'
+import {
+  DATA_PATH_EVENT_INTERVAL_MS,
+  DATA_PATH_FAILED_CODE,
+  DATA_PATH_PROBE_ANNOTATION,
+  DATA_PATH_REPORT_INTERVAL_MS,
+} from '../../findings/data-path-result.ts'
 import { ADDRESS_ASSIGNED_CONDITION, ANNOUNCED_CONDITION } from '../../ipam/service-status.ts'
 import { type ApiResource, ENDPOINT_SLICES, EVENTS, SERVICES } from '../../kube/api-resources.ts'
 import { getObject, listObjects } from '../../kube/objects.ts'

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Decides from the probes and the drain whether a failover test has passed, has failed, or has shown nothing. */
-import type { TcpProbeResult } from '../../diagnostics/tcp-probe-result.ts'
+import type { TcpProbeResult } from '../../findings/tcp-probe-result.ts'
 import type { DrainReport, Handover } from '../drain/handover.ts'
 
 /**

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Runs the TCP probes of `failover-test`: in speakers through the live API, or by the command of `--client`. */
 import { execFile } from 'node:child_process'
-import { parseTcpProbeResult, type TcpProbeResult } from '../../diagnostics/tcp-probe-result.ts'
+import { parseTcpProbeResult, type TcpProbeResult } from '../../findings/tcp-probe-result.ts'
 import { OperationalError } from '../../lib/errors.ts'
 import { tryParseJson } from '../../lib/unstructured.ts'
 import type { Cluster } from '../cluster/cluster.ts'

@@ -2,7 +2,7 @@
 /** Implements `failover-test`, which drains the node that announces a Service while a client measures the outage. */
 
 import { isDeepStrictEqual } from 'node:util'
-import { formatTcpProbeResult } from '../../diagnostics/tcp-probe-result.ts'
+import { formatTcpProbeResult } from '../../findings/tcp-probe-result.ts'
 import { hasKubeErrorCode } from '../../kube/api.ts'
 import { SERVICES } from '../../kube/api-resources.ts'
 import { getObject } from '../../kube/objects.ts'

@@ -2,7 +2,7 @@
 /** Runs the steps of a simulation in order and returns the state after the last step and after the one before it. */
 
 import { formatStaleConfigCause } from '../../daemon/stale-config-messages.ts'
-import { adoptFindingCode } from '../../diagnostics/finding.ts'
+import { adoptFindingCode } from '../../findings/finding.ts'
 import type { AllocationErrorCode } from '../../ipam/allocation-error.ts'
 import type { PoolCounters } from '../../ipam/allocation-table.ts'
 import { compareStrings } from '../../lib/compare.ts'

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { createDiagnosedCluster, publishReport } from '../../../test/framework/fake/diagnosed-cluster.ts'
-import type { ControllerFinding } from '../../diagnostics/controller-findings.ts'
+import type { ControllerFinding } from '../../findings/controller-findings.ts'
 import { buildClusterDoctorResponse, readCluster } from './read-cluster.ts'
 
 const FINDING: ControllerFinding = {

@@ -15,7 +15,7 @@ import {
   createDiagnosedCluster,
   readClusterStatus,
 } from '../../../test/framework/fake/diagnosed-cluster.ts'
-import { describeCompetingLoadBalancer } from '../../diagnostics/competing-load-balancers.ts'
+import { describeCompetingLoadBalancer } from '../../findings/competing-load-balancers.ts'
 import { CONFIGURATION_STATES, L2_ADVERTISEMENTS, NODES, PODS, SERVICES } from '../../kube/api-resources.ts'
 
 function putSpeakerState({ cluster }: FakeCommandContext, status: object): void {

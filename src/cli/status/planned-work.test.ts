@@ -10,7 +10,7 @@ import {
   publishReport,
   readClusterStatus,
 } from '../../../test/framework/fake/diagnosed-cluster.ts'
-import { buildCordonedDuringDrainCondition, UNDRAINED_CONDITION } from '../../diagnostics/drain-report.ts'
+import { buildCordonedDuringDrainCondition, UNDRAINED_CONDITION } from '../../findings/drain-report.ts'
 import { ADDRESS_ASSIGNED_CONDITION } from '../../ipam/service-status.ts'
 import {
   BGP_SESSION_STATES,

@@ -3,14 +3,6 @@
 
 import { DIAGNOSTICS_FEATURES } from '../../cluster-state/responses/features.ts'
 import { computeExitStatus } from '../../diagnostics/exit-status.ts'
-import {
-  compareFindings,
-  type Finding,
-  formatObjects,
-  getAffectedObjectNames,
-  layOutFinding,
-  namesUnresponsiveNode,
-} from '../../diagnostics/finding.ts'
 import { canNodeAnnounce, listBgpOnlyNodes, listNodeOptOutReasons } from '../../diagnostics/status-findings.ts'
 import {
   compareServiceRows,
@@ -26,6 +18,14 @@ import {
   type StatusResponse,
 } from '../../diagnostics/status-response.ts'
 import { formatVerdict } from '../../diagnostics/verdict.ts'
+import {
+  compareFindings,
+  type Finding,
+  formatObjects,
+  getAffectedObjectNames,
+  layOutFinding,
+  namesUnresponsiveNode,
+} from '../../findings/finding.ts'
 import { formatPluralizedCount } from '../../lib/plural.ts'
 import { sanitizeForTerminal } from '../../lib/text-table.ts'
 import { formatApproximateAge, formatTime } from '../../lib/time-format.ts'

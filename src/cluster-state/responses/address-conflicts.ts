@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Finds Services that use pool addresses which this controller did not allocate to them. */
 
-import type { FindingCode } from '../../diagnostics/catalogue.ts'
-import { adoptFindingCode, type Finding } from '../../diagnostics/finding.ts'
+import type { FindingCode } from '../../findings/catalogue.ts'
+import { adoptFindingCode, type Finding } from '../../findings/finding.ts'
 import type { AllocationTable } from '../../ipam/allocation-table.ts'
 import {
   checkOtherClassService,

@@ -5,7 +5,6 @@ import { STALE_CONFIG_CODE } from '../../daemon/config-problem-logger.ts'
 import { getLeaderPodName } from '../../daemon/self-pod.ts'
 import { buildStaleConfigWarnings } from '../../daemon/stale-config-messages.ts'
 import { MAX_PER_NODE_BGP_STATUSES } from '../../daemon/write-rate-limits.ts'
-import { adoptFindingCode } from '../../diagnostics/finding.ts'
 import { addNodeMaintenance } from '../../diagnostics/node-maintenance.ts'
 import {
   listUnresponsiveNodes,
@@ -26,6 +25,7 @@ import {
   type ServiceStatusRow,
   type StaleConfigSection,
 } from '../../diagnostics/status-response.ts'
+import { adoptFindingCode } from '../../findings/finding.ts'
 import type { PoolCounters } from '../../ipam/allocation-table.ts'
 import { getPoolCapacity } from '../../ipam/free-ranges.ts'
 import { compareStrings } from '../../lib/compare.ts'

@@ -11,7 +11,7 @@ import {
   buildNodeObject,
   buildPoolObject,
 } from '../../../test/framework/builders/model/kube-objects.ts'
-import { appendRemediation } from '../../diagnostics/remediation-hints.ts'
+import { appendRemediation } from '../../findings/remediation-hints.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
 import { parseConfigurationState } from '../../model/configuration-state.ts'
 import { explain } from './explain.ts'

@@ -1,14 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Implements `metallb explain` for addresses, pools, BGP peers and nodes. */
 
-import { isDataPathFailure } from '../../diagnostics/data-path-result.ts'
 import {
   buildFact,
   type ExplainFact,
   type ExplainStep,
   ROUTER_POLICY_LIMIT,
 } from '../../diagnostics/explain-response.ts'
-import { formatObjectLabel, type ObjectLabel } from '../../diagnostics/finding.ts'
 import {
   canNodeAnnounce,
   listBgpOnlyNodes,
@@ -23,6 +21,8 @@ import {
   type PoolStatusRow,
   type ServiceStatusRow,
 } from '../../diagnostics/status-response.ts'
+import { isDataPathFailure } from '../../findings/data-path-result.ts'
+import { formatObjectLabel, type ObjectLabel } from '../../findings/finding.ts'
 import { parseAllocationRequest } from '../../ipam/allocation-request.ts'
 import { describeExcludedAddress, type ExcludedAddress } from '../../ipam/infrastructure-addresses.ts'
 import { isAutoAssignable } from '../../ipam/pool-selection.ts'

@@ -8,10 +8,10 @@ import {
   WITHOUT_ENDPOINTS_FACT,
 } from '../../diagnostics/explain-response.ts'
 import { MAX_MISSPELLED_ANNOTATIONS } from '../../diagnostics/fix-candidates.ts'
-import type { ClusterNetwork } from '../../diagnostics/lint/lint-context.ts'
 import type { GlobalServiceStatusRow, ReservationStatusRow } from '../../diagnostics/status-response.ts'
 import { parseAllocationRequest } from '../../ipam/allocation-request.ts'
 import type { AllocationTable } from '../../ipam/allocation-table.ts'
+import type { ClusterNetwork } from '../../lint/lint-context.ts'
 import type { ConfigModel } from '../../model/config/config-model.ts'
 import { FLEET_ADDRESS_ANNOTATION, parseFleetRouteRankAnnotation } from '../../model/fleet/fleet-annotations.ts'
 import { formatList } from '../../model/message-format.ts'

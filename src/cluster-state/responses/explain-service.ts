@@ -6,9 +6,7 @@
 
 import * as v from 'valibot'
 import { explainBackendPods } from '../../diagnostics/backend-checks.ts'
-import type { FindingCode } from '../../diagnostics/catalogue.ts'
 import { buildFact, type ExplainStep } from '../../diagnostics/explain-response.ts'
-import type { Finding, ObjectLabel } from '../../diagnostics/finding.ts'
 import { stripFixCommand } from '../../diagnostics/status-findings.ts'
 import {
   findUnreadableReason,
@@ -17,6 +15,8 @@ import {
   type ServiceState,
   type ServiceStatusRow,
 } from '../../diagnostics/status-response.ts'
+import type { FindingCode } from '../../findings/catalogue.ts'
+import type { Finding, ObjectLabel } from '../../findings/finding.ts'
 import { SharerIndex } from '../../ipam/sharer-index.ts'
 import { capitalize, endSentence } from '../../lib/sentences.ts'
 import { isFleetManaged } from '../../model/fleet/fleet-annotations.ts'

@@ -4,8 +4,8 @@
  */
 
 import { buildFact, type ExplainFact } from '../../diagnostics/explain-response.ts'
-import { parseSpeakerFinding } from '../../diagnostics/speaker-findings.ts'
 import { hasRunningSpeaker } from '../../diagnostics/status-findings.ts'
+import { parseSpeakerFinding } from '../../findings/speaker-findings.ts'
 import type { ExplainContext } from './explain-types.ts'
 
 /**

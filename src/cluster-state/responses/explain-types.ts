@@ -2,8 +2,8 @@
 /** Input and result types shared by the modules that implement `metallb explain`. */
 
 import type { ExplainResponse, ExplainStep } from '../../diagnostics/explain-response.ts'
-import type { ObjectLabel } from '../../diagnostics/finding.ts'
 import type { ServiceAnnouncer, ServiceStatusRow, StatusResponse } from '../../diagnostics/status-response.ts'
+import type { ObjectLabel } from '../../findings/finding.ts'
 import type { RecentLogBuffer } from '../../server/recent-log-buffer.ts'
 import type { StatusWithSymptoms } from './status-and-doctor-responses.ts'
 import type { StatusSources } from './status-sources.ts'

@@ -7,8 +7,8 @@ import {
   type ExplainResponse,
   type ExplainStep,
 } from '../../diagnostics/explain-response.ts'
-import { type Finding, getAffectedObjectNames, needsAttention } from '../../diagnostics/finding.ts'
 import { adoptRootCause } from '../../diagnostics/merge-findings.ts'
+import { type Finding, getAffectedObjectNames, needsAttention } from '../../findings/finding.ts'
 import { findClosestMatch } from '../../lib/did-you-mean.ts'
 import { formatList, getNames, quoteUserString } from '../../model/message-format.ts'
 import type { Service } from '../../model/service/service.ts'

@@ -4,9 +4,8 @@
  * `doctor`.
  */
 
-import type { Remediation } from '../../diagnostics/finding.ts'
-import { findClusterNetworks, type InfrastructureAddresses } from '../../diagnostics/lint/pool-overlaps.ts'
 import { quoteShellArgument } from '../../diagnostics/suggested-object-edit.ts'
+import type { Remediation } from '../../findings/finding.ts'
 import { isAutomaticRequest, parseAllocationRequest } from '../../ipam/allocation-request.ts'
 import {
   describeExcludedAddress,
@@ -15,6 +14,7 @@ import {
   listInfrastructureAddresses,
 } from '../../ipam/infrastructure-addresses.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
+import { findClusterNetworks, type InfrastructureAddresses } from '../../lint/pool-overlaps.ts'
 import type { ConfigModel } from '../../model/config/config-model.ts'
 import type { Service } from '../../model/service/service.ts'
 import type { ClusterView } from '../cluster-view.ts'

@@ -2,15 +2,15 @@
 /** Parses Events, BGPSessionStates and GlobalServices into the rows that the diagnostics show. */
 
 import type { CoreV1Event } from '@kubernetes/client-node'
-import { formatAddressConflict, parseConflictEvent } from '../../diagnostics/address-conflict-event.ts'
-import { parseNodeAssignedEvent } from '../../diagnostics/node-assigned-event.ts'
 import { readLastWriteMs } from '../../diagnostics/rollout.ts'
 import type {
   AddressConflictRow,
-  AnnouncerChangeRow,
   BgpSessionStatusRow,
   GlobalServiceStatusRow,
 } from '../../diagnostics/status-response.ts'
+import { formatAddressConflict, parseConflictEvent } from '../../findings/address-conflict-event.ts'
+import type { AnnouncerChangeRow } from '../../findings/node-assigned-event.ts'
+import { parseNodeAssignedEvent } from '../../findings/node-assigned-event.ts'
 import { compareStrings } from '../../lib/compare.ts'
 import { type CustomResource, type Json, readServerTimeMs } from '../../lib/kube-json.ts'
 import type { BGPSessionStateStatus, GlobalServiceSpec, GlobalServiceStatus } from '../../model/resources.generated.ts'

@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Implements the checks that `metallb status` runs on Service specs and on the Pods behind the Services. */
 
-import { addPodDiagnosis, describeRefusedPorts, type ServiceBackends } from '../../diagnostics/backend-checks.ts'
-import type { Finding } from '../../diagnostics/finding.ts'
+import { addPodDiagnosis, describeRefusedPorts } from '../../diagnostics/backend-checks.ts'
 import { MAX_MISSPELLED_ANNOTATIONS } from '../../diagnostics/fix-candidates.ts'
 import { describeSourceRestrictions, findUnrestrictedAddresses } from '../../diagnostics/source-restrictions.ts'
 import type { ServiceStatusRow } from '../../diagnostics/status-response.ts'
+import type { Finding } from '../../findings/finding.ts'
+import type { ServiceBackends } from '../../findings/service-backends.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
 import { checkForeignAnnotations } from '../../model/service/foreign-address-annotations.ts'
 import type { Service } from '../../model/service/service.ts'

@@ -5,19 +5,19 @@
  */
 
 import { isDeepStrictEqual } from 'node:util'
-import { OTHER_LOAD_BALANCER_REASON } from '../../diagnostics/catalogue.ts'
 import type { ClusterFacts } from '../../diagnostics/cluster-facts.ts'
-import { describeCompetingLoadBalancer } from '../../diagnostics/competing-load-balancers.ts'
-import { adoptFindingCode } from '../../diagnostics/finding.ts'
+import type { ServiceStatusRow } from '../../diagnostics/status-response.ts'
+import { OTHER_LOAD_BALANCER_REASON } from '../../findings/catalogue.ts'
+import { describeCompetingLoadBalancer } from '../../findings/competing-load-balancers.ts'
+import { adoptFindingCode } from '../../findings/finding.ts'
 import {
   ENTRY_PLACEHOLDERS,
   expandNotAnnouncedEntry,
   type NotAnnouncedEntry,
   parseNotAnnouncedStatus,
   toNotAnnouncedEntry,
-} from '../../diagnostics/not-announced-report.ts'
-import { buildNotAnnouncedRemediation } from '../../diagnostics/remediation-hints.ts'
-import type { ServiceStatusRow } from '../../diagnostics/status-response.ts'
+} from '../../findings/not-announced-report.ts'
+import { buildNotAnnouncedRemediation } from '../../findings/remediation-hints.ts'
 import { describeSelectors } from '../../ipam/pool-selection.ts'
 import { endSentence } from '../../lib/sentences.ts'
 import type { ConfigModel } from '../../model/config/config-model.ts'

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Derives the state of each Service from its conditions and its announcing nodes. */
 
-import { type FindingCode, OTHER_LOAD_BALANCER_REASON } from '../../diagnostics/catalogue.ts'
-import { adoptFindingCode, formatRemediation } from '../../diagnostics/finding.ts'
 import type { ServiceAnnouncer, ServiceStatusRow } from '../../diagnostics/status-response.ts'
+import { type FindingCode, OTHER_LOAD_BALANCER_REASON } from '../../findings/catalogue.ts'
+import { adoptFindingCode, formatRemediation } from '../../findings/finding.ts'
 import { INFRASTRUCTURE_ADDRESS_PROBLEM_CODE } from '../../ipam/infrastructure-addresses.ts'
 import { ADDRESS_ASSIGNED_CONDITION, ANNOUNCED_CONDITION, type ServiceCondition } from '../../ipam/service-status.ts'
 import { findCondition } from '../../lib/kube-object.ts'

@@ -12,10 +12,10 @@ import {
   buildPoolObject,
 } from '../../../test/framework/builders/model/kube-objects.ts'
 import { getLeaderPodName } from '../../daemon/self-pod.ts'
-import { buildConflictAnnotations } from '../../diagnostics/address-conflict-event.ts'
 import { type ClusterFacts } from '../../diagnostics/cluster-facts.ts'
 import { buildServiceFinding } from '../../diagnostics/status-findings.ts'
 import type { StatusResponse } from '../../diagnostics/status-response.ts'
+import { buildConflictAnnotations } from '../../findings/address-conflict-event.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
 import { parseAddressConflictEvents } from './parse-facts.ts'
 import { buildServiceRow } from './service-status-rows.ts'

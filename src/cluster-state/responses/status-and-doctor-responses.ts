@@ -3,7 +3,6 @@
 
 import type { FullSnapshot } from '../../diagnostics/checks/check.ts'
 import { listDoctorChecks } from '../../diagnostics/doctor-checks.ts'
-import { getAffectedObjectNames } from '../../diagnostics/finding.ts'
 import { adoptRootCause } from '../../diagnostics/merge-findings.ts'
 import {
   type DoctorResponse,
@@ -12,6 +11,7 @@ import {
   runDoctorChecks,
 } from '../../diagnostics/run-doctor-checks.ts'
 import { formatServiceNotes, isServiceUnhealthy, type StatusResponse } from '../../diagnostics/status-response.ts'
+import { getAffectedObjectNames } from '../../findings/finding.ts'
 import { VERSION } from '../../lib/version.ts'
 import { loadConfig } from '../../model/config/load-config.ts'
 import { findAddressConflicts } from './address-conflicts.ts'

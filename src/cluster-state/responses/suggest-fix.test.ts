@@ -11,7 +11,7 @@ import {
   buildPeerObject,
   buildPoolObject,
 } from '../../../test/framework/builders/model/kube-objects.ts'
-import type { Finding } from '../../diagnostics/finding.ts'
+import type { Finding } from '../../findings/finding.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
 import { ServiceDryRunner } from './service-dry-run.ts'
 import { findFix, formatFix } from './suggest-fix.ts'

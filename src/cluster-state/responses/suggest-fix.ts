@@ -2,7 +2,6 @@
 /** Searches with dry runs for the smallest change that gives a Service an address and an announcing node. */
 
 import type { ExplainResponse } from '../../diagnostics/explain-response.ts'
-import type { Finding } from '../../diagnostics/finding.ts'
 import {
   type FixCandidate,
   generateAnnotationTypoFixes,
@@ -15,6 +14,7 @@ import {
   staysInRequestedPool,
 } from '../../diagnostics/fix-policy.ts'
 import { applyObjectEdit, formatKubectlCommand } from '../../diagnostics/suggested-object-edit.ts'
+import type { Finding } from '../../findings/finding.ts'
 import { getObjectKey } from '../../lib/kube-object.ts'
 import { sanitizeForTerminal } from '../../lib/text-table.ts'
 import type { ClusterView } from '../cluster-view.ts'

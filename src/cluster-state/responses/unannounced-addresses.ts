@@ -3,8 +3,8 @@
  * Finds the addresses that no BGP session carries. The speakers' status objects only say that a Service has some route.
  */
 
-import type { FindingCode } from '../../diagnostics/catalogue.ts'
 import type { BgpSessionStatusRow, ServiceStatusRow } from '../../diagnostics/status-response.ts'
+import type { FindingCode } from '../../findings/catalogue.ts'
 import { matchesAnySelector } from '../../model/label-selector.ts'
 import { describeUncarriedAddress } from '../../plan/bgp.ts'
 import { doesAdvertisementTargetPeer, supportsFamily } from '../../plan/bgp-routes.ts'

@@ -4,7 +4,7 @@
 import * as v from 'valibot'
 import type { ClusterView } from '../../cluster-state/cluster-view.ts'
 import { formatStaleConfigCause } from '../../daemon/stale-config-messages.ts'
-import type { DefaultPoolWarning } from '../../diagnostics/catalogue.ts'
+import type { DefaultPoolWarning } from '../../findings/catalogue.ts'
 import { type ApiResource, IP_ADDRESS_POOLS, L2_ADVERTISEMENTS } from '../../kube/api-resources.ts'
 import { formatProblem } from '../../lib/config-problem.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'

@@ -3,8 +3,8 @@
 
 import { isDeepStrictEqual } from 'node:util'
 import type { ClusterView } from '../../cluster-state/cluster-view.ts'
-import { getSeverity } from '../../diagnostics/catalogue.ts'
-import type { ControllerFinding, ControllerTopic } from '../../diagnostics/controller-findings.ts'
+import { getSeverity } from '../../findings/catalogue.ts'
+import type { ControllerFinding, ControllerTopic } from '../../findings/controller-findings.ts'
 import { createWarningEvent } from '../../ipam/validate-existing-addresses.ts'
 import { type KubeApi, KubeError } from '../../kube/api.ts'
 import { IP_ADDRESS_POOLS } from '../../kube/api-resources.ts'

@@ -7,8 +7,8 @@
  */
 
 import * as v from 'valibot'
-import { OTHER_LOAD_BALANCER_REASON } from '../../diagnostics/catalogue.ts'
-import { describeCompetingLoadBalancer } from '../../diagnostics/competing-load-balancers.ts'
+import { OTHER_LOAD_BALANCER_REASON } from '../../findings/catalogue.ts'
+import { describeCompetingLoadBalancer } from '../../findings/competing-load-balancers.ts'
 import type { ServiceCondition } from '../../ipam/service-status.ts'
 import { runInBackground } from '../../lib/background-task.ts'
 import type { Clock, Timer } from '../../lib/clock.ts'

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Identifies the competing load balancer controller that writes the addresses of a Service. */
 
-import { findStatusFieldManager } from '../../diagnostics/competing-load-balancers.ts'
+import { findStatusFieldManager } from '../../findings/competing-load-balancers.ts'
 import type { KubeApi } from '../../kube/api.ts'
 import { SERVICES } from '../../kube/api-resources.ts'
 import { listPage } from '../../kube/objects.ts'

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Detects misleading leftovers of earlier MetalLB installations: obsolete CRDs and the legacy ConfigMap. */
-import { formatRemediation, type Remediation } from '../../diagnostics/finding.ts'
+import { formatRemediation, type Remediation } from '../../findings/finding.ts'
 import { type KubeApi, KubeError } from '../../kube/api.ts'
 import { CONFIG_MAPS, CUSTOM_RESOURCE_DEFINITIONS } from '../../kube/api-resources.ts'
 import { getObject } from '../../kube/objects.ts'

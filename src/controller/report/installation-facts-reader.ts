@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Fetches from the API server the facts about the installation that the diagnostic checks need. */
 
-import { type ClusterFacts, type Lookup } from '../../diagnostics/cluster-facts.ts'
-import { KUBE_PROXY_CONFIG_KEY, KUBE_PROXY_CONFIG_MAP } from '../../diagnostics/kube-proxy-strict-arp.ts'
+import type { InstallationFacts, Lookup } from '../../findings/installation-facts.ts'
+import { KUBE_PROXY_CONFIG_KEY, KUBE_PROXY_CONFIG_MAP } from '../../findings/kube-proxy-strict-arp.ts'
 import { type KubeApi, MIN_WRITE_TIMEOUT_MS } from '../../kube/api.ts'
 import { CONFIG_MAPS } from '../../kube/api-resources.ts'
 import { getObject } from '../../kube/objects.ts'
@@ -13,12 +13,6 @@ import { findLegacyConfigMap, findObsoleteCrds } from '../migration/legacy-resou
 import { probeGuardPolicy } from './guard-probe.ts'
 import { fetchSpeakerAccessProblems } from './speaker-access-lookup.ts'
 import { checkWebhookReachability } from './webhook-probe.ts'
-
-/** The facts about the installation. Each one costs the controller a request or a dry run. */
-type InstallationFacts = Pick<
-  ClusterFacts,
-  'kubeProxy' | 'obsoleteKinds' | 'webhookError' | 'speakerAccess' | 'isGuardEnforced'
->
 
 /** Reads the facts about the installation. A result of the last 10 s is reused unless `refresh` is set. */
 export type InstallationReader = (refresh: boolean) => Promise<InstallationFacts>

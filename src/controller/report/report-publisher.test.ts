@@ -10,7 +10,7 @@ import {
   parseControllerReport,
   REPORT_INTERVAL_MS,
 } from '../../cluster-state/controller-report.ts'
-import { checkStrictArp } from '../../diagnostics/kube-proxy-strict-arp.ts'
+import { checkStrictArp } from '../../findings/kube-proxy-strict-arp.ts'
 import { KubeError, type KubeRequest } from '../../kube/api.ts'
 import { createLog } from '../../lib/log.ts'
 import { getNestedString } from '../../lib/unstructured.ts'

@@ -4,7 +4,7 @@
  * loss itself.
  */
 import { OWN_SPEAKER_LABEL_SELECTOR } from '../../daemon/speaker-pods.ts'
-import type { AccessProblem } from '../../diagnostics/access-problems.ts'
+import type { AccessProblem } from '../../findings/access-problems.ts'
 import type { KubeApi } from '../../kube/api.ts'
 import { CONFIGURATION_STATES, PODS, SUBJECT_ACCESS_REVIEWS } from '../../kube/api-resources.ts'
 import { createObject, listPage } from '../../kube/objects.ts'

@@ -2,7 +2,7 @@
 
 import { formatConfigErrorSummary } from '../../daemon/config-problem-logger.ts'
 import { buildConfigurationStateStatus } from '../../daemon/configuration-state-status.ts'
-import type { AccessProblem } from '../../diagnostics/access-problems.ts'
+import type { AccessProblem } from '../../findings/access-problems.ts'
 import type { Clock } from '../../lib/clock.ts'
 import type { Problem } from '../../lib/config-problem.ts'
 import { OperationalError } from '../../lib/errors.ts'

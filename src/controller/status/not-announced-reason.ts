@@ -9,7 +9,7 @@ import type { PodSecurityCheck } from '../../cluster-state/pod-security-check.ts
 import { fetchServiceEndpoints } from '../../cluster-state/service-endpoints.ts'
 import type { ConfigStore } from '../../daemon/config-store.ts'
 import { formatStaleConfigCause } from '../../daemon/stale-config-messages.ts'
-import { appendRemediation } from '../../diagnostics/remediation-hints.ts'
+import { appendRemediation } from '../../findings/remediation-hints.ts'
 import type { KubeApi } from '../../kube/api.ts'
 import { endSentence } from '../../lib/sentences.ts'
 import { assumeEndpointsOn } from '../../model/service/endpoint-slice.ts'

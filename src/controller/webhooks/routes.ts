@@ -5,7 +5,6 @@ import { isDeepStrictEqual } from 'node:util'
 import type { ConfigObjectChange } from '../../admission/impact-warnings.ts'
 import { ADMISSION_RULES, type AdmissionRule } from '../../admission/rules.ts'
 import { formatAdmissionProblem, reviewAdmissionRequest } from '../../admission/validate.ts'
-import { type InfrastructureAddresses, lintPoolOverlaps } from '../../diagnostics/lint/pool-overlaps.ts'
 import type {
   AdmissionDecision,
   AdmissionRequest,
@@ -18,6 +17,7 @@ import type { WebhookRoute } from '../../kube/webhook-server.ts'
 import { type ScheduleTaskFn, scheduleSteps } from '../../lib/fair-scheduler.ts'
 import { type KubeObject, RESERVATION_KIND } from '../../lib/kube-object.ts'
 import type { Log } from '../../lib/log.ts'
+import { type InfrastructureAddresses, lintPoolOverlaps } from '../../lint/pool-overlaps.ts'
 import { validateAgainstCrdSchema } from '../../manifests/validate-against-crd.ts'
 import {
   BGP_PEER_API_V1BETA1,

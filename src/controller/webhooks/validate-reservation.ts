@@ -5,10 +5,10 @@
  */
 
 import { buildDenial, formatAdmissionProblem } from '../../admission/validate.ts'
-import { loadAndLintReservations } from '../../diagnostics/lint/reservations.ts'
 import { AllocationTable } from '../../ipam/allocation-table.ts'
 import type { AdmissionDecision } from '../../kube/admission-review.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
+import { loadAndLintReservations } from '../../lint/reservations.ts'
 import { validateReservationObject } from '../../model/pool/reservation.ts'
 import type { ControllerView } from '../controller.ts'
 

@@ -5,7 +5,7 @@
  * even if no node announced the address.
  */
 import { setInterval } from 'node:timers/promises'
-import type { TcpProbeResult } from '../../diagnostics/tcp-probe-result.ts'
+import type { TcpProbeResult } from '../../findings/tcp-probe-result.ts'
 import { AddressProbe } from '../../l2/address-probe.ts'
 import { filterExcludedLinks, type InterfaceNamePattern } from '../../l2/interface-filter.ts'
 import { selectProbeSource } from '../../l2/probe-sender-address.ts'

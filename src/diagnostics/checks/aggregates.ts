@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Checks that no aggregate route attracts the traffic of a Local Service to a node without one of its endpoints. */
 
+import { createFinding, type Finding } from '../../findings/finding.ts'
 import { formatPluralizedCount } from '../../lib/plural.ts'
 import type { BgpAdvertisement } from '../../model/advertisement/advertisement.ts'
 import type { ConfigModel } from '../../model/config/config-model.ts'
@@ -8,7 +9,6 @@ import { formatList } from '../../model/message-format.ts'
 import { ADDRESS_BITS, type Ip, parseIp } from '../../net/ip.ts'
 import { formatCidr } from '../../net/prefix.ts'
 import { getAggregatePrefix } from '../../plan/bgp-routes.ts'
-import { createFinding, type Finding } from '../finding.ts'
 import { type CheckOutcome, type ClusterSnapshot, type DoctorCheck, summarizeFindings } from './check.ts'
 
 /** A Service with the nodes that announce it by BGP. `isLocal` stands for `externalTrafficPolicy: Local`. */

@@ -2,18 +2,17 @@
 /** Checks that the CRDs exist, that the daemons have their RBAC permissions, and that their informers are in sync. */
 
 import * as v from 'valibot'
-
-import { sanitizeStatusMessage } from '../../lib/group-names-by-value.ts'
-import { type ConfigurationState, getCondition } from '../../model/configuration-state.ts'
-import { RawList } from '../../model/schema.ts'
 import {
   type AccessProblemCode,
   type AccessReport,
   buildAccessFindings,
   parseAccessProblems,
-} from '../access-problems.ts'
-import { CONDITION_TYPE_PREFIX } from '../catalogue.ts'
-import { createFinding, type Finding } from '../finding.ts'
+} from '../../findings/access-problems.ts'
+import { CONDITION_TYPE_PREFIX } from '../../findings/catalogue.ts'
+import { createFinding, type Finding } from '../../findings/finding.ts'
+import { sanitizeStatusMessage } from '../../lib/group-names-by-value.ts'
+import { type ConfigurationState, getCondition } from '../../model/configuration-state.ts'
+import { RawList } from '../../model/schema.ts'
 import type { DiagnosticInput } from '../status-response.ts'
 import { type CheckOutcome, type ClusterSnapshot, type DoctorCheck, reportUnreadable } from './check.ts'
 import { listLiveSpeakerStates, reportNoSpeakerStates } from './speaker-reports.ts'

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Checks the BGP sessions and their BFD sessions. */
 
+import { BFD_DOWN_GRACE_MS, describeBfdDown } from '../../findings/bfd-down.ts'
+import { createFinding, type Finding } from '../../findings/finding.ts'
 import { formatPluralizedCount, pluralize } from '../../lib/plural.ts'
 import { endSentence } from '../../lib/sentences.ts'
 import { formatNamedList } from '../../model/message-format.ts'
-import { BFD_DOWN_GRACE_MS, describeBfdDown } from '../bfd-down.ts'
 import { ROUTER_POLICY_LIMIT } from '../explain-response.ts'
-import { createFinding, type Finding } from '../finding.ts'
 import { buildTransitionNote } from '../rollout.ts'
 import { checkBgpSession, checkNodeStatus, listNodeOptOutReasons } from '../status-findings.ts'
 import { type BgpSessionStatusRow, type NodeStatusRow, UNKNOWN_SESSION_STATE } from '../status-response.ts'

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Defines a check of `metallb doctor`, its input and its possible outcomes. */
 
+import type { TopicFindings } from '../../findings/controller-findings.ts'
+import type { CheckGroup, Finding } from '../../findings/finding.ts'
+import type { NotAnnouncedEntry } from '../../findings/not-announced-report.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
+import type { LintContext } from '../../lint/lint-context.ts'
 import type { ClusterFacts } from '../cluster-facts.ts'
-import type { TopicFindings } from '../controller-findings.ts'
-import type { CheckGroup, Finding } from '../finding.ts'
-import type { LintContext } from '../lint/lint-context.ts'
-import type { NotAnnouncedEntry } from '../not-announced-report.ts'
 import type { ClusterOverview, DiagnosticInput } from '../status-response.ts'
 
 /** For each input, the fields of the snapshot that look healthy while that input is unreadable. */

@@ -2,23 +2,22 @@
 /** Checks the objects of metallb.io. */
 
 import * as v from 'valibot'
-
+import { ACCESS_PROBLEM_CODES } from '../../findings/catalogue.ts'
+import { createFinding, type Finding } from '../../findings/finding.ts'
+import { hasFinding } from '../../findings/speaker-findings.ts'
 import { sanitizeStatusMessage } from '../../lib/group-names-by-value.ts'
 import { formatPluralizedCount } from '../../lib/plural.ts'
 import { endSentence } from '../../lib/sentences.ts'
+import { lintAcknowledgedCodes } from '../../lint/acknowledged-codes.ts'
+import { lintAdvertisements } from '../../lint/advertisements.ts'
+import type { LintRule } from '../../lint/lint-context.ts'
+import { lintNodeSelectors } from '../../lint/node-selectors.ts'
+import { lintPools } from '../../lint/pools.ts'
+import { lintSharedAddresses } from '../../lint/shared-addresses.ts'
 import { type ConfigurationState, getCondition } from '../../model/configuration-state.ts'
 import { RawText } from '../../model/schema.ts'
-import { ACCESS_PROBLEM_CODES } from '../catalogue.ts'
 import { configProblemsToFindings } from '../config-findings.ts'
-import { createFinding, type Finding } from '../finding.ts'
-import { lintAcknowledgedCodes } from '../lint/acknowledged-codes.ts'
-import { lintAdvertisements } from '../lint/advertisements.ts'
-import type { LintRule } from '../lint/lint-context.ts'
-import { lintNodeSelectors } from '../lint/node-selectors.ts'
-import { lintPools } from '../lint/pools.ts'
-import { lintSharedAddresses } from '../lint/shared-addresses.ts'
 import { buildTransitionNote, isWithinRolloutGrace } from '../rollout.ts'
-import { hasFinding } from '../speaker-findings.ts'
 import type { DiagnosticInput } from '../status-response.ts'
 import {
   type CheckOutcome,

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Builds one check for each topic of the controller's findings. */
-import { CONTROLLER_TOPICS } from '../controller-findings.ts'
+import { CONTROLLER_TOPICS } from '../../findings/controller-findings.ts'
 import { type DoctorCheck, defineCheck, summarizeFindings } from './check.ts'
 
 const CONTROLLER_CHECKS: readonly DoctorCheck[] = CONTROLLER_TOPICS.map(({ topic, group, subject, ...summaries }) =>

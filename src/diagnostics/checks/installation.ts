@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Checks the installation: kube-proxy, the webhooks and the CRDs. */
 
+import { getSeverity } from '../../findings/catalogue.ts'
+import { createFinding, type Finding } from '../../findings/finding.ts'
+import { checkStrictArp } from '../../findings/kube-proxy-strict-arp.ts'
+import { hasOutdatedCrd } from '../../findings/speaker-findings.ts'
 import { formatTime } from '../../lib/time-format.ts'
-import { getSeverity } from '../catalogue.ts'
-import { createFinding, type Finding } from '../finding.ts'
-import { checkStrictArp } from '../kube-proxy-strict-arp.ts'
 import { buildTransitionNote } from '../rollout.ts'
-import { hasOutdatedCrd } from '../speaker-findings.ts'
 import { API_ACCESS_CHECKS } from './api-access.ts'
 import { type CheckOutcome, type ClusterSnapshot, type DoctorCheck, defineCheck, summarizeFindings } from './check.ts'
 import { isControllerInTransition } from './pods.ts'

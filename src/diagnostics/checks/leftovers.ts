@@ -2,14 +2,14 @@
 /** Checks for what a previous load balancer has left on our Services and on the nodes' interfaces. */
 
 import * as v from 'valibot'
+import { OTHER_LOAD_BALANCER_REASON } from '../../findings/catalogue.ts'
+import { createFinding, type Finding } from '../../findings/finding.ts'
 import { findCondition, type KubeObject } from '../../lib/kube-object.ts'
 import { formatList } from '../../model/message-format.ts'
 import { parseInterfaceAddresses, parseReportedNetworks } from '../../model/node/node-network.ts'
 import { ServiceSpecFields } from '../../model/object-schemas.ts'
 import { parseIp } from '../../net/ip.ts'
 import { isIpInCidrPrefix, parseCidr } from '../../net/prefix.ts'
-import { OTHER_LOAD_BALANCER_REASON } from '../catalogue.ts'
-import { createFinding, type Finding } from '../finding.ts'
 import { quoteShellArgument } from '../suggested-object-edit.ts'
 import type { ClusterSnapshot } from './check.ts'
 import { listLiveSpeakerStates } from './speaker-reports.ts'

@@ -2,11 +2,11 @@
 /** Checks the nodes, their speaker Pods and what the speakers report about their hosts. */
 
 import * as v from 'valibot'
+import type { FixedSeverityCode } from '../../findings/catalogue.ts'
+import { readUncordonTime } from '../../findings/drain-report.ts'
+import { createFinding, type Finding } from '../../findings/finding.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
 import { NodeSpecFields } from '../../model/object-schemas.ts'
-import type { FixedSeverityCode } from '../catalogue.ts'
-import { readUncordonTime } from '../drain-report.ts'
-import { createFinding, type Finding } from '../finding.ts'
 import {
   isSpeakerKnownToRun,
   isSpeakerPodBroken,

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Checks that all containers of the speakers and controllers run, and that their Pods become ready. */
 
+import { DAEMON_TITLES } from '../../findings/access-problems.ts'
+import { ACCESS_PROBLEM_CODES } from '../../findings/catalogue.ts'
+import { createFinding, type Finding, needsAttention } from '../../findings/finding.ts'
 import { formatPluralizedCount } from '../../lib/plural.ts'
 import { endSentence } from '../../lib/sentences.ts'
-import { DAEMON_TITLES } from '../access-problems.ts'
-import { ACCESS_PROBLEM_CODES } from '../catalogue.ts'
-import { createFinding, type Finding, needsAttention } from '../finding.ts'
 import {
   buildTransitionNote,
   type ComponentPod,

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Checks that Services have their addresses, are announced, and are the only users of those addresses. */
 
+import { OTHER_LOAD_BALANCER_REASON } from '../../findings/catalogue.ts'
+import { createFinding, type Finding, getAffectedObjectNames } from '../../findings/finding.ts'
+import { hasOutdatedCrd } from '../../findings/speaker-findings.ts'
 import { formatPluralizedCount, pluralize } from '../../lib/plural.ts'
 import { formatList, formatNamedList } from '../../model/message-format.ts'
 import { findClosedTargetPorts } from '../backend-checks.ts'
-import { OTHER_LOAD_BALANCER_REASON } from '../catalogue.ts'
-import { createFinding, type Finding, getAffectedObjectNames } from '../finding.ts'
 import { buildTransitionNote } from '../rollout.ts'
-import { hasOutdatedCrd } from '../speaker-findings.ts'
 import { buildServiceFinding } from '../status-findings.ts'
 import { findUnreadableReason, formatL2ProbeSummary, type ServiceStatusRow } from '../status-response.ts'
 import {

@@ -1,12 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Builds checks from the findings that speakers report in their ConfigurationStates. */
 
+import { CONDITION_TYPE_PREFIX, describeCode, type FixedSeverityCode } from '../../findings/catalogue.ts'
+import type { Finding } from '../../findings/finding.ts'
+import {
+  L2_PROBES_SKIPPED_CODE,
+  MAX_OBJECT_NAMES_PER_FINDING,
+  parseSpeakerFinding,
+} from '../../findings/speaker-findings.ts'
 import { formatPluralizedCount } from '../../lib/plural.ts'
 import { type ConfigurationState, isConditionTrue } from '../../model/configuration-state.ts'
-import { CONDITION_TYPE_PREFIX, describeCode, type FixedSeverityCode } from '../catalogue.ts'
-import type { Finding } from '../finding.ts'
 import { isSpeakerAbsent } from '../node-speaker-state.ts'
-import { L2_PROBES_SKIPPED_CODE, MAX_OBJECT_NAMES_PER_FINDING, parseSpeakerFinding } from '../speaker-findings.ts'
 import { findNodesWithDeadSpeaker, findUnresponsiveSpeakers } from '../speaker-liveness.ts'
 import { type CheckOutcome, type ClusterSnapshot, type DoctorCheck, reportUnreadable } from './check.ts'
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Checks that the speakers are created and reach each other. */
 
-import { GOSSIP_BLOCKED_CODES } from '../catalogue.ts'
+import { GOSSIP_BLOCKED_CODES } from '../../findings/catalogue.ts'
 import type { CheckOutcome, ClusterSnapshot, DoctorCheck } from './check.ts'
 import { createSpeakerCheck, listLiveSpeakerStates } from './speaker-reports.ts'
 

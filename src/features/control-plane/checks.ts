@@ -7,7 +7,7 @@ import {
   type DoctorCheck,
   defineCheck,
 } from '../../diagnostics/checks/check.ts'
-import type { Finding } from '../../diagnostics/finding.ts'
+import type { Finding } from '../../findings/finding.ts'
 import { canonicalizeAddresses, getStatusAddresses } from '../../ipam/service-address-index.ts'
 import type { Service } from '../../model/service/service.ts'
 import { buildControlPlaneFinding, diagnoseControlPlane } from './findings.ts'

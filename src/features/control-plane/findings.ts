@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Derives findings about the VIP of the API server from the statuses of the control-plane speakers. */
 
-import { createFinding, type Finding } from '../../diagnostics/finding.ts'
 import type { ControlPlaneSummary } from '../../diagnostics/status-response.ts'
+import { createFinding, type Finding } from '../../findings/finding.ts'
 import { formatList, joinClauses } from '../../model/message-format.ts'
 import type { CONTROL_PLANE_CODES } from './codes.ts'
 import type { ControlPlaneProblemCode, ControlPlaneStatus } from './status.ts'

@@ -8,9 +8,9 @@ import {
   defineCheck,
 } from '../../diagnostics/checks/check.ts'
 import { listLiveSpeakerStates } from '../../diagnostics/checks/speaker-reports.ts'
-import type { Finding } from '../../diagnostics/finding.ts'
-import { hasOutdatedCrd } from '../../diagnostics/speaker-findings.ts'
 import { type DataPathSummary, formatDataPathSummary } from '../../diagnostics/status-response.ts'
+import type { Finding } from '../../findings/finding.ts'
+import { hasOutdatedCrd } from '../../findings/speaker-findings.ts'
 import { formatPluralizedCount } from '../../lib/plural.ts'
 import { endSentence } from '../../lib/sentences.ts'
 import { formatApproximateAge } from '../../lib/time-format.ts'

@@ -4,9 +4,9 @@
  * node from a blocked Service.
  */
 
-import { DATA_PATH_FAILED_CODE, type DataPathFailure, isDataPathFailure } from '../../diagnostics/data-path-result.ts'
-import type { Finding } from '../../diagnostics/finding.ts'
 import type { ObservedDataPathResult } from '../../diagnostics/status-response.ts'
+import { DATA_PATH_FAILED_CODE, type DataPathFailure, isDataPathFailure } from '../../findings/data-path-result.ts'
+import type { Finding } from '../../findings/finding.ts'
 import { formatList } from '../../model/message-format.ts'
 import {
   DATA_PATH_FAILURE_LABELS,

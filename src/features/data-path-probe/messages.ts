@@ -5,7 +5,7 @@ import {
   type DataPathFailure,
   type DataPathResult,
   type DataPathSkipReason,
-} from '../../diagnostics/data-path-result.ts'
+} from '../../findings/data-path-result.ts'
 import { formatList } from '../../model/message-format.ts'
 import { selectDataPathProbePorts } from '../../model/service/service.ts'
 import type { ServicePort } from '../../model/service/service-types.ts'

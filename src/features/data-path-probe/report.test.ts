@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { buildManagedFields } from '../../../test/framework/builders/managed-fields.ts'
-import type { DataPathResult } from '../../diagnostics/data-path-result.ts'
+import type { DataPathResult } from '../../findings/data-path-result.ts'
 import { parseConfigurationState } from '../../model/configuration-state.ts'
 import { buildDataPathReport, buildDataPathStatus, parseDataPathReport, parseOnDemandDataPathResult } from './report.ts'
 

@@ -15,7 +15,7 @@ import {
   type DataPathSkipReason,
   isDataPathFailure,
   type OnDemandL2Probes,
-} from '../../diagnostics/data-path-result.ts'
+} from '../../findings/data-path-result.ts'
 import { readServerTimeMs } from '../../lib/kube-json.ts'
 import { DNS_SUBDOMAIN, SERVICE_KEY } from '../../lib/object-names.ts'
 import { interleaveByTenant } from '../../lib/tenant-fair-share.ts'

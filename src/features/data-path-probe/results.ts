@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Selects the results of the speakers' data path probes that still apply to the cluster as it is now. */
 
+import { hasRunningSpeaker } from '../../diagnostics/status-findings.ts'
+import type { ClusterOverview, ObservedDataPathResult, ServiceStatusRow } from '../../diagnostics/status-response.ts'
 import {
   type DataPathOutcome,
   type DataPathResult,
   isDataPathFailure,
   type OnDemandDataPathProbes,
-} from '../../diagnostics/data-path-result.ts'
-import { hasRunningSpeaker } from '../../diagnostics/status-findings.ts'
-import type { ClusterOverview, ObservedDataPathResult, ServiceStatusRow } from '../../diagnostics/status-response.ts'
+} from '../../findings/data-path-result.ts'
 import { type ConfigurationState } from '../../model/configuration-state.ts'
 import {
   type DataPathNodeCounts,

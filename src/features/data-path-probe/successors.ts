@@ -4,13 +4,13 @@
  * sends these probes, so it is the `from` of their results.
  */
 
+import type { ObservedDataPathResult } from '../../diagnostics/status-response.ts'
 import {
   DATA_PATH_FAILED_CODE,
   isDataPathFailure,
   type OnDemandDataPathProbes,
-} from '../../diagnostics/data-path-result.ts'
-import type { Finding } from '../../diagnostics/finding.ts'
-import type { ObservedDataPathResult } from '../../diagnostics/status-response.ts'
+} from '../../findings/data-path-result.ts'
+import type { Finding } from '../../findings/finding.ts'
 import { formatList } from '../../model/message-format.ts'
 import { describeFailedPath, describeNodeCauses, describeSkipReason } from './messages.ts'
 import { isDataPathSkipReason } from './report.ts'

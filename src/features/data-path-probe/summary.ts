@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Merges the results of the speakers' data path probes into the status response, and explains them for a Service. */
 
-import { DATA_PATH_FAILED_CODE, DATA_PATH_SKIP_REASONS, isDataPathFailure } from '../../diagnostics/data-path-result.ts'
 import { buildFact, buildLimitStep, type ExplainFact, type ExplainStep } from '../../diagnostics/explain-response.ts'
 import {
   type ClusterOverview,
@@ -9,6 +8,7 @@ import {
   type ObservedDataPathResult,
   type ServiceStatusRow,
 } from '../../diagnostics/status-response.ts'
+import { DATA_PATH_FAILED_CODE, DATA_PATH_SKIP_REASONS, isDataPathFailure } from '../../findings/data-path-result.ts'
 import { formatPluralizedCount } from '../../lib/plural.ts'
 import { formatApproximateAge } from '../../lib/time-format.ts'
 import { formatList } from '../../model/message-format.ts'

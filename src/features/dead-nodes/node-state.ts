@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Tracks what one replica knows about each node. It counts rounds of probes, because time would include its own pauses. */
-import type { ControllerFinding } from '../../diagnostics/controller-findings.ts'
-import { createFinding } from '../../diagnostics/finding.ts'
+import type { ControllerFinding } from '../../findings/controller-findings.ts'
+import { createFinding } from '../../findings/finding.ts'
 
 export type ProbeResult = 'open' | 'refused' | 'timeout'
 

@@ -4,8 +4,8 @@
  * links and health checks on which the shares depend.
  */
 import * as v from 'valibot'
-import { hasOutdatedCrd, parseSpeakerFinding } from '../../diagnostics/speaker-findings.ts'
 import type { ServiceStatusRow } from '../../diagnostics/status-response.ts'
+import { hasOutdatedCrd, parseSpeakerFinding } from '../../findings/speaker-findings.ts'
 import type { ConfigurationState, StatusField } from '../../model/configuration-state.ts'
 import { boundedList, Count, type EntriesOf, Name, orElse } from '../../model/schema.ts'
 import { parseAutoReport } from './auto-report.ts'

@@ -7,8 +7,8 @@ import {
   listLiveSpeakerStates,
   reportNoSpeakerStates,
 } from '../../diagnostics/checks/speaker-reports.ts'
-import { createFinding, type Finding } from '../../diagnostics/finding.ts'
 import { buildTransitionNote } from '../../diagnostics/rollout.ts'
+import { createFinding, type Finding } from '../../findings/finding.ts'
 import { formatPluralizedCount } from '../../lib/plural.ts'
 import type { ConfigurationState } from '../../model/configuration-state.ts'
 import { findNodeObstacle, OBSTACLE_MESSAGES, parseBalancingReports } from './balancing-report.ts'

@@ -5,9 +5,9 @@
  */
 
 import * as v from 'valibot'
-import { CONDITION_TYPE_PREFIX, type FixedSeverityCode } from '../../diagnostics/catalogue.ts'
-import { createFinding, type Finding } from '../../diagnostics/finding.ts'
-import { L2_PROBES_SKIPPED_CODE } from '../../diagnostics/speaker-findings.ts'
+import { CONDITION_TYPE_PREFIX, type FixedSeverityCode } from '../../findings/catalogue.ts'
+import { createFinding, type Finding } from '../../findings/finding.ts'
+import { L2_PROBES_SKIPPED_CODE } from '../../findings/speaker-findings.ts'
 import { groupNamesByValue, parseNameGroups, sanitizeStatusMessage } from '../../lib/group-names-by-value.ts'
 import { type ConfigurationState, getCondition, type StatusField } from '../../model/configuration-state.ts'
 import {

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Merges the results of the speakers' ARP/NDP probes into the controller's view of Services. */
 
-import { OTHER_LOAD_BALANCER_REASON } from '../../diagnostics/catalogue.ts'
 import type { RunningSpeakers } from '../../diagnostics/cluster-facts.ts'
 import { type L2ProbeSummary, type ServiceStatusRow } from '../../diagnostics/status-response.ts'
+import { OTHER_LOAD_BALANCER_REASON } from '../../findings/catalogue.ts'
 import type { ConfigModel } from '../../model/config/config-model.ts'
 import { type ConfigurationState } from '../../model/configuration-state.ts'
 import { type L2ProbeFailure, type L2ProbeReport, PROBE_FAILURE_CODES, parseL2ProbeReport } from './report.ts'

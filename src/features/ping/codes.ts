@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-import type { CodeDescriptions } from '../../diagnostics/code-description.ts'
+import type { CodeDescriptions } from '../../findings/code-description.ts'
 
 /** The codes of the findings about ping replies. */
 export const PING_CODES = {

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Summarizes which speakers answer ping, and explains whether the addresses of a Service do. */
 
-import { CONDITION_TYPE_PREFIX, type FixedSeverityCode } from '../../diagnostics/catalogue.ts'
 import { buildFact, type ExplainStep } from '../../diagnostics/explain-response.ts'
 import { hasRunningSpeaker } from '../../diagnostics/status-findings.ts'
 import {
@@ -10,6 +9,7 @@ import {
   type PingSummary,
   type StatusResponse,
 } from '../../diagnostics/status-response.ts'
+import { CONDITION_TYPE_PREFIX, type FixedSeverityCode } from '../../findings/catalogue.ts'
 import { type ConfigurationState, isConditionTrue } from '../../model/configuration-state.ts'
 import { formatList } from '../../model/message-format.ts'
 import { mayShareAddress } from '../../model/service/compatibility.ts'

@@ -7,10 +7,10 @@ import {
   listLiveSpeakerStates,
   reportNoSpeakerStates,
 } from '../../diagnostics/checks/speaker-reports.ts'
-import { createFinding, type Finding, getAffectedObjectNames } from '../../diagnostics/finding.ts'
 import { buildTransitionNote } from '../../diagnostics/rollout.ts'
-import { hasOutdatedCrd } from '../../diagnostics/speaker-findings.ts'
 import type { GatewayStatusRow } from '../../diagnostics/status-response.ts'
+import { createFinding, type Finding, getAffectedObjectNames } from '../../findings/finding.ts'
+import { hasOutdatedCrd } from '../../findings/speaker-findings.ts'
 import { formatPluralizedCount, pluralize } from '../../lib/plural.ts'
 import { formatList, formatNamedList } from '../../model/message-format.ts'
 import { parseReportedNetworks } from '../../model/node/node-network.ts'

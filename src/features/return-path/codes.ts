@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-import type { CodeDescriptions } from '../../diagnostics/code-description.ts'
+import type { CodeDescriptions } from '../../findings/code-description.ts'
 import { GATEWAY_PATCH_PATTERN } from './gateway-patch.ts'
 
 const ASYMMETRY = { mergeBy: 'cause', allowedCommand: GATEWAY_PATCH_PATTERN } as const

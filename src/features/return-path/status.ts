@@ -3,7 +3,6 @@
 
 import * as v from 'valibot'
 import { buildFact, type ExplainFact, type ExplainStep } from '../../diagnostics/explain-response.ts'
-import { hasOutdatedCrd, parseSpeakerFinding } from '../../diagnostics/speaker-findings.ts'
 import { findNodesWithDeadSpeaker } from '../../diagnostics/speaker-liveness.ts'
 import type {
   GatewayStatusRow,
@@ -11,6 +10,7 @@ import type {
   ServiceStatusRow,
   StatusResponse,
 } from '../../diagnostics/status-response.ts'
+import { hasOutdatedCrd, parseSpeakerFinding } from '../../findings/speaker-findings.ts'
 import { isRecord } from '../../lib/unstructured.ts'
 import type { ConfigurationState, StatusField } from '../../model/configuration-state.ts'
 import { formatList } from '../../model/message-format.ts'

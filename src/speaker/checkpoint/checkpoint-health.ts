@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-import { createFinding, type Finding } from '../../diagnostics/finding.ts'
+import { createFinding, type Finding } from '../../findings/finding.ts'
 import type { MetricRegistry } from '../../lib/metric-registry.ts'
 import { describeNamespacesOverQuota } from './checkpoint-quota.ts'
 

@@ -6,7 +6,7 @@
  * Service that needs it.
  */
 
-import { createFinding, type Finding } from '../../diagnostics/finding.ts'
+import { createFinding, type Finding } from '../../findings/finding.ts'
 import type { HealthCheckScheduler, HealthCheckSchedulerOptions } from '../../health/scheduler.ts'
 import { runInBackground } from '../../lib/background-task.ts'
 import type { Clock, Timer } from '../../lib/clock.ts'

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-import type { Finding } from '../../diagnostics/finding.ts'
+import type { Finding } from '../../findings/finding.ts'
 import type { EventWrite } from '../../lib/kube-object.ts'
 import type { SpeakerList } from '../membership/speaker-list.ts'
 import { HealthCheckRunner, type HealthCheckRunnerOptions } from './runner.ts'

@@ -5,8 +5,8 @@
  * for the metrics and the admin API. The conflict detector decides what is a conflict. An address is never
  * defended.
  */
-import { buildConflictAnnotations, formatAddressConflict } from '../../diagnostics/address-conflict-event.ts'
-import { createFinding, type Finding } from '../../diagnostics/finding.ts'
+import { buildConflictAnnotations, formatAddressConflict } from '../../findings/address-conflict-event.ts'
+import { createFinding, type Finding } from '../../findings/finding.ts'
 import { AddressConflictDetector } from '../../l2/conflict-detector.ts'
 import type { L2AddressConflict } from '../../l2/responder.ts'
 import { runInBackground } from '../../lib/background-task.ts'

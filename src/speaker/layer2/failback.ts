@@ -6,7 +6,7 @@
  * delay, or when an operator requests the failback.
  */
 
-import { createFinding, type Finding } from '../../diagnostics/finding.ts'
+import { createFinding, type Finding } from '../../findings/finding.ts'
 import type { Clock, Timer } from '../../lib/clock.ts'
 import type { PlannedService } from '../announce-decision-observer.ts'
 import { decodeSpeakerMetadata } from '../membership/node-meta.ts'

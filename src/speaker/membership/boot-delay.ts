@@ -3,7 +3,7 @@
  * Implements the boot delay (docs/concepts/election.md#boot-delay). After a boot, the speaker may run before the CNI
  * plugin has routes to the other nodes' Pods, and Kubernetes does not show when it has them.
  */
-import { createFinding, type Finding } from '../../diagnostics/finding.ts'
+import { createFinding, type Finding } from '../../findings/finding.ts'
 import type { Clock, Timer } from '../../lib/clock.ts'
 import type { Log } from '../../lib/log.ts'
 import { formatTime } from '../../lib/time-format.ts'

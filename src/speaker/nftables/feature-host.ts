@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Connects the features that write nftables rules to the nftables agent and to the speaker. */
 
-import { createFinding } from '../../diagnostics/finding.ts'
+import { createFinding } from '../../findings/finding.ts'
 import { type Clock, type Timer } from '../../lib/clock.ts'
 import type { Log } from '../../lib/log.ts'
 import type { MetricRegistry } from '../../lib/metric-registry.ts'

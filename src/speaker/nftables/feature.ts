@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Defines what a feature that writes nftables rules provides to the speaker. */
 
-import type { Finding } from '../../diagnostics/finding.ts'
+import type { Finding } from '../../findings/finding.ts'
 import type { MetricRegistry } from '../../lib/metric-registry.ts'
 import type { StatusFields } from '../../model/configuration-state.ts'
 import type { AgentTable } from '../../nftables-agent/agent-protocol.ts'

@@ -9,7 +9,7 @@ import {
   loadTestConfig,
 } from '../../../test/framework/builders/model/kube-objects.ts'
 import { buildLink } from '../../../test/framework/fake/link-builder.ts'
-import { formatRemediation } from '../../diagnostics/finding.ts'
+import { formatRemediation } from '../../findings/finding.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
 import type { Link } from '../../net/links.ts'
 import { type NodeCheckInput, type OtherSpeakerConnectivity, runNodeChecks } from './checks.ts'

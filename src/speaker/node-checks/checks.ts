@@ -3,8 +3,8 @@
 
 import type { BfdSessionStatus } from '../../bfd/session-manager.ts'
 import { getBgpPeerNameOfSession } from '../../bgp/peer-rename-tracker.ts'
-import type { FixedSeverityCode } from '../../diagnostics/catalogue.ts'
-import { createFinding, type Finding } from '../../diagnostics/finding.ts'
+import type { FixedSeverityCode } from '../../findings/catalogue.ts'
+import { createFinding, type Finding } from '../../findings/finding.ts'
 import { supportsArp } from '../../l2/interface-filter.ts'
 import { pluralize } from '../../lib/plural.ts'
 import { describeUnusableInterfaces, type UnusableInterface } from '../../lib/unusable-interface.ts'

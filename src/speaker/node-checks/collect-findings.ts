@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-import type { Finding } from '../../diagnostics/finding.ts'
+import type { Finding } from '../../findings/finding.ts'
 import { filterExcludedLinks } from '../../l2/interface-filter.ts'
 import { hasStrictRpFilter, readDefaultRouteInterface } from '../../os/procfs.ts'
 import type { SpeakerComponents } from '../feature.ts'

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Reports live speakers whose gossip port is blocked from this node, based on the memberlist's direct path checks. */
 
-import type { GOSSIP_BLOCKED_CODES } from '../../diagnostics/catalogue.ts'
-import { createFinding, type Finding } from '../../diagnostics/finding.ts'
+import type { GOSSIP_BLOCKED_CODES } from '../../findings/catalogue.ts'
+import { createFinding, type Finding } from '../../findings/finding.ts'
 import type { MemberView } from '../../gossip/memberlist.ts'
 import { formatList, getNames, truncateName } from '../../model/message-format.ts'
 import { isLiveMember } from '../membership/join-loop.ts'

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { buildPool } from '../../../test/framework/builders/plan/cluster-state-fixture.ts'
 import { SimClock } from '../../../test/framework/fake/clock.ts'
-import type { Finding } from '../../diagnostics/finding.ts'
+import type { Finding } from '../../findings/finding.ts'
 import { parseIp } from '../../net/ip.ts'
 import { startLinkHealthChecks } from './link-health.ts'
 

@@ -6,7 +6,7 @@
 
 import { isDeepStrictEqual } from 'node:util'
 import { Job } from '../../daemon/job.ts'
-import { createFinding, type Finding } from '../../diagnostics/finding.ts'
+import { createFinding, type Finding } from '../../findings/finding.ts'
 import type { PingCounts } from '../../gossip/ping-loss.ts'
 import type { Clock } from '../../lib/clock.ts'
 import { pluralize } from '../../lib/plural.ts'

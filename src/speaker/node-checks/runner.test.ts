@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SimClock } from '../../../test/framework/fake/clock.ts'
-import type { FindingCode } from '../../diagnostics/catalogue.ts'
+import type { FindingCode } from '../../findings/catalogue.ts'
 import { NodeCheckRunner } from './runner.ts'
 
 /** Creates a check runner whose runs return findings with the codes in `state.found`. */

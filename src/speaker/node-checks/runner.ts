@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
 import { Job } from '../../daemon/job.ts'
-import { describeCode } from '../../diagnostics/catalogue.ts'
-import type { Finding } from '../../diagnostics/finding.ts'
+import { describeCode } from '../../findings/catalogue.ts'
+import type { Finding } from '../../findings/finding.ts'
 import type { Clock } from '../../lib/clock.ts'
 
 /** Debounce delay, so that changes within this time share one check run. */

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SimClock } from '../../../test/framework/fake/clock.ts'
-import { BFD_DOWN_GRACE_MS } from '../../diagnostics/bfd-down.ts'
+import { BFD_DOWN_GRACE_MS } from '../../findings/bfd-down.ts'
 import { BfdDownEventRecorder } from './bfd-down-events.ts'
 
 const DOWN = { bgpPeer: 'tor', bgpStatus: 'Established', bfdStatus: 'down' }

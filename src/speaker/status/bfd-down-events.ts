@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Emits a Kubernetes Event on a BGPPeer whose BGP session is established while its BFD session stays down. */
-import { BFD_DOWN_GRACE_MS, describeBfdDown } from '../../diagnostics/bfd-down.ts'
+import { BFD_DOWN_GRACE_MS, describeBfdDown } from '../../findings/bfd-down.ts'
 import type { Timer } from '../../lib/clock.ts'
 import type { BgpSessionEventRecorderOptions } from './bgp-session-events.ts'
 import type { BgpSessionStatus } from './bgp-session-state-content.ts'

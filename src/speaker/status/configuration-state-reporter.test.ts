@@ -7,8 +7,8 @@ import {
   readUncordonTime,
   readUndrainTimeMs,
   UNDRAINED_CONDITION,
-} from '../../diagnostics/drain-report.ts'
-import { createFinding } from '../../diagnostics/finding.ts'
+} from '../../findings/drain-report.ts'
+import { createFinding } from '../../findings/finding.ts'
 import { systemClock } from '../../lib/clock.ts'
 import type { Problem } from '../../lib/config-problem.ts'
 import type { ObjectWatchEvent, StatusWrite } from '../../lib/kube-object.ts'

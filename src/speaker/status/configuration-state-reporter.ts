@@ -7,13 +7,13 @@
 import { isDeepStrictEqual } from 'node:util'
 import { formatConfigErrorSummary } from '../../daemon/config-problem-logger.ts'
 import { buildConfigurationStateStatus } from '../../daemon/configuration-state-status.ts'
-import type { AccessProblem } from '../../diagnostics/access-problems.ts'
+import type { AccessProblem } from '../../findings/access-problems.ts'
 import {
   buildCordonedDuringDrainCondition,
   CORDONED_DURING_DRAIN_CONDITION,
   UNDRAINED_CONDITION,
-} from '../../diagnostics/drain-report.ts'
-import { createFinding, type Finding } from '../../diagnostics/finding.ts'
+} from '../../findings/drain-report.ts'
+import { createFinding, type Finding } from '../../findings/finding.ts'
 import type { Clock } from '../../lib/clock.ts'
 import type { Problem } from '../../lib/config-problem.ts'
 import type { ObjectWatchEvent, StatusWrite } from '../../lib/kube-object.ts'

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SimClock } from '../../../test/framework/fake/clock.ts'
-import type { NotAnnouncedEntry } from '../../diagnostics/not-announced-report.ts'
+import type { NotAnnouncedEntry } from '../../findings/not-announced-report.ts'
 import { NOT_ANNOUNCED_REPORT_DELAY_MS, NotAnnouncedReporter } from './not-announced-reporter.ts'
 
 function createFixture() {

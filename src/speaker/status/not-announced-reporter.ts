@@ -6,7 +6,7 @@
 
 import { isDeepStrictEqual } from 'node:util'
 import { Job } from '../../daemon/job.ts'
-import type { NotAnnouncedEntry } from '../../diagnostics/not-announced-report.ts'
+import type { NotAnnouncedEntry } from '../../findings/not-announced-report.ts'
 import type { Clock } from '../../lib/clock.ts'
 import { LastValueInterner } from './service-status-kinds.ts'
 

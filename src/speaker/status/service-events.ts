@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Builds a speaker's Events about Services. */
-import { buildNodeAssignedAnnotations } from '../../diagnostics/node-assigned-event.ts'
+import { buildNodeAssignedAnnotations } from '../../findings/node-assigned-event.ts'
 import type { EventWrite } from '../../lib/kube-object.ts'
 
 type EventContent = Pick<EventWrite, 'type' | 'reason' | 'message' | 'annotations'>

@@ -5,9 +5,9 @@
  */
 
 import { StatusWriteQueue } from '../../daemon/status-write-queue.ts'
-import type { AccessProblem } from '../../diagnostics/access-problems.ts'
-import type { Finding } from '../../diagnostics/finding.ts'
-import { buildNotAnnouncedStatus } from '../../diagnostics/not-announced-report.ts'
+import type { AccessProblem } from '../../findings/access-problems.ts'
+import type { Finding } from '../../findings/finding.ts'
+import { buildNotAnnouncedStatus } from '../../findings/not-announced-report.ts'
 import type { KubeApi } from '../../kube/api.ts'
 import {
   BGP_SESSION_STATES,

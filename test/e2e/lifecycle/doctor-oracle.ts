@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Decides whether the verdict of `doctor --probe` agrees with what the client of the lifecycle test has seen. */
-import type { Finding } from '../../../src/diagnostics/finding.ts'
+
 import { UNPROBED_PORTS_REASON } from '../../../src/features/data-path-probe/messages.ts'
+import type { Finding } from '../../../src/findings/finding.ts'
 import { mention } from '../../framework/mention.ts'
 import type { TimeSpan } from '../../framework/netns/arp-claim-log.ts'
 import type { FailedRequest } from './oracle.ts'

@@ -2,8 +2,8 @@
 /** Applies the commands that `doctor` and `explain` print as the fix for a mistake, and then asks the client. */
 import assert from 'node:assert/strict'
 import type { ExplainResponse } from '../../../src/diagnostics/explain-response.ts'
-import { type Finding, getAffectedObjectNames } from '../../../src/diagnostics/finding.ts'
 import type { DoctorResponse } from '../../../src/diagnostics/run-doctor-checks.ts'
+import { type Finding, getAffectedObjectNames } from '../../../src/findings/finding.ts'
 import { waitUntil } from '../../framework/netns/poll.ts'
 import type { AdminShellFixture } from './fixture.ts'
 

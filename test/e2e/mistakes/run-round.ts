@@ -6,8 +6,8 @@
  */
 import assert from 'node:assert/strict'
 import { inspect } from 'node:util'
-import { describeCode } from '../../../src/diagnostics/catalogue.ts'
-import { type Finding, formatRemediation, needsAttention } from '../../../src/diagnostics/finding.ts'
+import { describeCode } from '../../../src/findings/catalogue.ts'
+import { type Finding, formatRemediation, needsAttention } from '../../../src/findings/finding.ts'
 import { getErrorMessage } from '../../../src/lib/errors.ts'
 import { mention } from '../../framework/mention.ts'
 import { DOCTOR_COMMAND, STATUS_COMMAND } from './builders.ts'

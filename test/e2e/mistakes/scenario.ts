@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Types and builders for scenarios, which make an operator mistake in a healthy cluster and repair it afterwards. */
-import type { Finding } from '../../../src/diagnostics/finding.ts'
+import type { Finding } from '../../../src/findings/finding.ts'
 import { buildMetallbObject } from '../../framework/apiserver/object-builders.ts'
 import { WEB_IMAGE } from '../../framework/cluster/images.ts'
 import { mention } from '../../framework/mention.ts'

@@ -4,9 +4,9 @@
  * an API server for each replica. The invariants that apply to each write are checked here.
  */
 import assert from 'node:assert/strict'
-import type { ControllerFinding } from '../../../src/diagnostics/controller-findings.ts'
 import { NodeWatcher } from '../../../src/features/dead-nodes/controller/node-watcher.ts'
 import { MARK_REASON } from '../../../src/features/dead-nodes/plan.ts'
+import type { ControllerFinding } from '../../../src/findings/controller-findings.ts'
 import { KubeError, type KubeErrorCode, type KubeRequest } from '../../../src/kube/api.ts'
 import { runInBackground } from '../../../src/lib/background-task.ts'
 import { awaitWithTimeout, type Clock, sleep } from '../../../src/lib/clock.ts'

@@ -6,12 +6,12 @@ import type { DrainCheckResult } from '../../../cli/feature.ts'
 import { listSpeakerNodes, requestSpeaker } from '../../../cli/live/client.ts'
 import { parseNamespacedName } from '../../../cli/object-arguments.ts'
 import type { ClusterView } from '../../../cluster-state/cluster-view.ts'
+import type { ObservedDataPathResult } from '../../../diagnostics/status-response.ts'
 import {
   type DataPathResult,
   isDataPathFailure,
   type OnDemandDataPathProbes,
-} from '../../../diagnostics/data-path-result.ts'
-import type { ObservedDataPathResult } from '../../../diagnostics/status-response.ts'
+} from '../../../findings/data-path-result.ts'
 import { OperationalError } from '../../../lib/errors.ts'
 import { formatPluralizedCount } from '../../../lib/plural.ts'
 import { interleaveByTenant } from '../../../lib/tenant-fair-share.ts'

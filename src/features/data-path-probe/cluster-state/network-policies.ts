@@ -3,9 +3,9 @@
 
 import * as v from 'valibot'
 import type { StatusSources } from '../../../cluster-state/responses/status-sources.ts'
-import type { ServiceBackends, TargetPortProbe } from '../../../diagnostics/backend-checks.ts'
-import { isDataPathFailure } from '../../../diagnostics/data-path-result.ts'
 import type { ClusterOverview, ObservedDataPathResult } from '../../../diagnostics/status-response.ts'
+import { isDataPathFailure } from '../../../findings/data-path-result.ts'
+import type { ServiceBackends, TargetPortProbe } from '../../../findings/service-backends.ts'
 import { getTenantOfKey } from '../../../lib/tenant-fair-share.ts'
 import { parseReportedNetworks } from '../../../model/node/node-network.ts'
 import { ServiceSpecFields } from '../../../model/object-schemas.ts'

@@ -4,7 +4,7 @@
  * targets ahead in the schedule, and tells when they all have a confirmed result.
  */
 
-import { type DataPathResult, isDataPathFailure } from '../../../diagnostics/data-path-result.ts'
+import { type DataPathResult, isDataPathFailure } from '../../../findings/data-path-result.ts'
 import { MAX_ON_DEMAND_DATA_PATH_TARGETS, type OnDemandDataPathResult } from '../report.ts'
 import { type DataPathTarget, type DataPathTargetState, type DataPathTargetTable, isSkipped } from './target-table.ts'
 

@@ -4,7 +4,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SimClock } from '../../../../test/framework/fake/clock.ts'
-import { isDataPathFailure } from '../../../diagnostics/data-path-result.ts'
+import { isDataPathFailure } from '../../../findings/data-path-result.ts'
 import { sleep } from '../../../lib/clock.ts'
 import { createLog } from '../../../lib/log.ts'
 import { ClusterRateLimiter } from '../../../speaker/status/cluster-rate-limiter.ts'

@@ -7,7 +7,7 @@
  * table records the outcome and puts the target back into the schedule.
  */
 
-import { type DataPathResult, isDataPathFailure } from '../../../diagnostics/data-path-result.ts'
+import { type DataPathResult, isDataPathFailure } from '../../../findings/data-path-result.ts'
 import { runInBackground } from '../../../lib/background-task.ts'
 import { awaitWithTimeout, type Clock, type Timer } from '../../../lib/clock.ts'
 import type { Log } from '../../../lib/log.ts'

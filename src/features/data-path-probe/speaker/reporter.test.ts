@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SimClock } from '../../../../test/framework/fake/clock.ts'
-import type { DataPathOutcome, DataPathResult } from '../../../diagnostics/data-path-result.ts'
+import type { DataPathOutcome, DataPathResult } from '../../../findings/data-path-result.ts'
 import type { EventWrite } from '../../../lib/kube-object.ts'
 import { buildDataPathReport, type DataPathReport } from '../report.ts'
 import { DataPathReporter } from './reporter.ts'

@@ -6,7 +6,7 @@ import {
   DATA_PATH_REPORT_INTERVAL_MS,
   type DataPathResult,
   isDataPathFailure,
-} from '../../../diagnostics/data-path-result.ts'
+} from '../../../findings/data-path-result.ts'
 import type { Clock, Timer } from '../../../lib/clock.ts'
 import type { EventWrite } from '../../../lib/kube-object.ts'
 import { describeFailedPath } from '../messages.ts'

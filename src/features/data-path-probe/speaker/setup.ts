@@ -4,7 +4,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { crc32 } from 'node:zlib'
 import { SynSender } from '../../../daemon/tcp-probe/syn-sender.ts'
-import { isDataPathFailure } from '../../../diagnostics/data-path-result.ts'
+import { isDataPathFailure } from '../../../findings/data-path-result.ts'
 import type { Clock, Timer } from '../../../lib/clock.ts'
 import type { Log } from '../../../lib/log.ts'
 import type { MetricRegistry } from '../../../lib/metric-registry.ts'

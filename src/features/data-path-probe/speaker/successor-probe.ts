@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Probes on demand through the successors of this node: the nodes that would take over its Layer 2 addresses. */
 
-import { type DataPathResult, isDataPathFailure } from '../../../diagnostics/data-path-result.ts'
+import { type DataPathResult, isDataPathFailure } from '../../../findings/data-path-result.ts'
 import { type Clock, sleep } from '../../../lib/clock.ts'
 import { interleaveByTenant } from '../../../lib/tenant-fair-share.ts'
 import { MAX_ON_DEMAND_DATA_PATH_TARGETS, type OnDemandDataPathResult } from '../report.ts'

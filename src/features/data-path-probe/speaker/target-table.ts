@@ -9,7 +9,7 @@ import {
   type DataPathResult,
   type DataPathSkipReason,
   isDataPathFailure,
-} from '../../../diagnostics/data-path-result.ts'
+} from '../../../findings/data-path-result.ts'
 import type { DataPathAssignment } from '../plan.ts'
 import { FlapDetector } from './flap-detector.ts'
 import { DataPathSchedule, formatPathKey } from './schedule.ts'

@@ -2,7 +2,7 @@
 /** Sends a data path probe through an announcing node: selects the link and the source, and resolves the node's MAC. */
 
 import type { SynSender } from '../../../daemon/tcp-probe/syn-sender.ts'
-import type { DataPathFailure } from '../../../diagnostics/data-path-result.ts'
+import type { DataPathFailure } from '../../../findings/data-path-result.ts'
 import type { Clock } from '../../../lib/clock.ts'
 import { type Ip, parseIp } from '../../../net/ip.ts'
 import type { Link } from '../../../net/links.ts'

@@ -3,7 +3,7 @@
 import type { ReplicaContext } from '../../../controller/feature.ts'
 import { RetryErrorLogger } from '../../../daemon/retry-error-logger.ts'
 import { isNewerRevisionUnready } from '../../../daemon/speaker-pods.ts'
-import type { ControllerFinding } from '../../../diagnostics/controller-findings.ts'
+import type { ControllerFinding } from '../../../findings/controller-findings.ts'
 import { KubeError } from '../../../kube/api.ts'
 import { EventRecorder } from '../../../kube/event-recorder.ts'
 import { runInBackground } from '../../../lib/background-task.ts'

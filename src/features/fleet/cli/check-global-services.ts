@@ -5,15 +5,15 @@
  */
 
 import * as v from 'valibot'
-import { adoptFindingCode } from '../../../diagnostics/finding.ts'
+import { adoptFindingCode } from '../../../findings/finding.ts'
+import type { Problem } from '../../../lib/config-problem.ts'
+import { buildObjectKey, getObjectKey, type KubeObject } from '../../../lib/kube-object.ts'
 import {
   buildLintWarning,
   type LintContext,
   type LintWarningDetails,
   listMetallbObjects,
-} from '../../../diagnostics/lint/lint-context.ts'
-import type { Problem } from '../../../lib/config-problem.ts'
-import { buildObjectKey, getObjectKey, type KubeObject } from '../../../lib/kube-object.ts'
+} from '../../../lint/lint-context.ts'
 import { MULTI_CLUSTER_POOL_ANNOTATION } from '../../../model/fleet/fleet-annotations.ts'
 import { ServiceSpecFields } from '../../../model/object-schemas.ts'
 import type { IPAddressPoolSpec } from '../../../model/resources.generated.ts'

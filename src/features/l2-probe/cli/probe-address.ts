@@ -3,7 +3,7 @@
 
 import { createUsageError, formatJsonOutput } from '../../../cli/exit-codes-and-output.ts'
 import { probeTcpEndpoint } from '../../../daemon/tcp-probe/tcp-probe.ts'
-import { formatTcpProbeResult } from '../../../diagnostics/tcp-probe-result.ts'
+import { formatTcpProbeResult } from '../../../findings/tcp-probe-result.ts'
 import { writeTerminalSafeOutput } from '../../../lib/terminal-escape.ts'
 import { type Ip, parseIp } from '../../../net/ip.ts'
 import { startLinkMonitor } from '../../../os/link-monitor.ts'

@@ -2,7 +2,7 @@
 /** Keeps the ping table of the nftables agent in sync with the speaker's plans. */
 
 import { isDeepStrictEqual } from 'node:util'
-import { createFinding } from '../../../diagnostics/finding.ts'
+import { createFinding } from '../../../findings/finding.ts'
 import type { Log } from '../../../lib/log.ts'
 import type { MetricRegistry } from '../../../lib/metric-registry.ts'
 import { findUnsupportedDataPlane } from '../../../net/data-plane.ts'

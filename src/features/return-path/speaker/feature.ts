@@ -4,7 +4,7 @@
  */
 
 import { isDeepStrictEqual } from 'node:util'
-import { createFinding, type Finding } from '../../../diagnostics/finding.ts'
+import { createFinding, type Finding } from '../../../findings/finding.ts'
 import type { AddressClaim } from '../../../l2/claimed-address-table.ts'
 import type { L2Responder } from '../../../l2/responder.ts'
 import type { Timer } from '../../../lib/clock.ts'

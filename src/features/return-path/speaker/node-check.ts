@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-import { createFinding, type Finding } from '../../../diagnostics/finding.ts'
+import { createFinding, type Finding } from '../../../findings/finding.ts'
 import { filterExcludedLinks } from '../../../l2/interface-filter.ts'
 import type { Peer } from '../../../model/peer/peer.ts'
 import type { LinkMonitor } from '../../../net/links.ts'

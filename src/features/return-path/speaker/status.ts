@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Turns the state of the gateways into `status.returnPath` and the findings of the ConfigurationState. No I/O. */
 
-import { createFinding, type Finding } from '../../../diagnostics/finding.ts'
+import { createFinding, type Finding } from '../../../findings/finding.ts'
 import { formatList, formatNamedList } from '../../../model/message-format.ts'
 import { getNeighborProtocol } from '../../../net/neighbor-fast-path.ts'
 import type { GatewayStatus } from '../../../speaker/node-checks/checks.ts'

@@ -4,7 +4,6 @@
 import type { V1DaemonSet, V1Deployment, V1Pod } from '@kubernetes/client-node'
 import * as v from 'valibot'
 import { describeChartVip } from '../../../cli/cluster/chart-vip.ts'
-import { NOOP_PROBLEM_REPORTER } from '../../../diagnostics/lint/lint-context.ts'
 import { ignoreNotFound, type KubeApi } from '../../../kube/api.ts'
 import {
   ADDRESS_RESERVATIONS,
@@ -29,6 +28,7 @@ import { getObject, listObjects } from '../../../kube/objects.ts'
 import { OperationalError } from '../../../lib/errors.ts'
 import type { AnyObject, Json } from '../../../lib/kube-json.ts'
 import type { KubeObject } from '../../../lib/kube-object.ts'
+import { NOOP_PROBLEM_REPORTER } from '../../../lint/lint-context.ts'
 import { parseKubeObject } from '../../../manifests/type-meta.ts'
 import { parseLabelSelectors } from '../../../model/config/parse-selector.ts'
 import { matchesAnySelector } from '../../../model/label-selector.ts'

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Chooses the ports whose traffic is counted, and connects their totals to the nftables agent. */
 
-import { createFinding, type Finding } from '../../../diagnostics/finding.ts'
+import { createFinding, type Finding } from '../../../findings/finding.ts'
 import type { Clock } from '../../../lib/clock.ts'
 import type { Log } from '../../../lib/log.ts'
 import type { MetricRegistry } from '../../../lib/metric-registry.ts'

@@ -13,12 +13,12 @@ import {
 import type { StatusSources } from '../../../../src/cluster-state/responses/status-sources.ts'
 import { ServiceCache } from '../../../../src/cluster-state/service-cache.ts'
 import { type ClusterFacts } from '../../../../src/diagnostics/cluster-facts.ts'
-import { type Finding, layOutFinding, needsAttention } from '../../../../src/diagnostics/finding.ts'
 import {
   type BgpSessionStatusRow,
   isServiceUnhealthy,
   type ServiceStatusRow,
 } from '../../../../src/diagnostics/status-response.ts'
+import { type Finding, layOutFinding, needsAttention } from '../../../../src/findings/finding.ts'
 import type { KubeObject } from '../../../../src/lib/kube-object.ts'
 import { parseConfigurationState } from '../../../../src/model/configuration-state.ts'
 import { buildNoSessionStatus } from '../../../../src/plan/not-announced-reason.ts'

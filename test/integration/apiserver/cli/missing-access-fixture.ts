@@ -4,7 +4,7 @@
  * CLI as a viewer. The network namespace of this process is the node.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { ACCESS_EVENT_REASON } from '../../../../src/diagnostics/access-problems.ts'
+import { ACCESS_EVENT_REASON } from '../../../../src/findings/access-problems.ts'
 import { getNestedList, getNestedString, tryParseJson } from '../../../../src/lib/unstructured.ts'
 import type { Manifest } from '../../../framework/apiserver/api-client.ts'
 import { type ApiServer, startApiServer } from '../../../framework/apiserver/api-server.ts'

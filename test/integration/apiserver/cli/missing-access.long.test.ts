@@ -7,7 +7,7 @@
 import '../../../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
-import { DAEMON_TITLES } from '../../../../src/diagnostics/access-problems.ts'
+import { DAEMON_TITLES } from '../../../../src/findings/access-problems.ts'
 import { formatRequiredPermission } from '../../../../src/kube/self-access-review.ts'
 import { getNestedList, getNestedString } from '../../../../src/lib/unstructured.ts'
 import type { Manifest } from '../../../framework/apiserver/api-client.ts'

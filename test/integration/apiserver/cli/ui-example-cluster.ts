@@ -3,7 +3,7 @@
  * Provides a plausible cluster in an in-memory API server, with the status that its daemons would write. The real
  * diagnostics read it, for the layout tests of the web UI and for the README's screenshot.
  */
-import { buildNodeAssignedAnnotations } from '../../../../src/diagnostics/node-assigned-event.ts'
+import { buildNodeAssignedAnnotations } from '../../../../src/findings/node-assigned-event.ts'
 import { createPoolExhaustedError } from '../../../../src/ipam/allocation-error.ts'
 import { ADDRESS_ASSIGNED_CONDITION, ANNOUNCED_CONDITION } from '../../../../src/ipam/service-status.ts'
 import * as resources from '../../../../src/kube/api-resources.ts'

@@ -3,7 +3,7 @@
  * Provides a small, partly unhealthy cluster for the web UI tests, including the status objects that speakers would
  * write.
  */
-import { buildNodeAssignedAnnotations } from '../../../../src/diagnostics/node-assigned-event.ts'
+import { buildNodeAssignedAnnotations } from '../../../../src/findings/node-assigned-event.ts'
 import type { ApiClient, Manifest } from '../../../framework/apiserver/api-client.ts'
 import type { ApiServer } from '../../../framework/apiserver/api-server.ts'
 import { applyCrds, applyManifests } from '../../../framework/apiserver/apply-manifests.ts'

@@ -1,17 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Warns about acknowledgements that name no known code. */
 
-import { ALLOCATION_ERROR_CODES } from '../../ipam/allocation-error.ts'
-import { ADDRESS_CONFLICT_CODES } from '../../ipam/unallocated-pool-address-use.ts'
-import { formatFieldPath, type Problem } from '../../lib/config-problem.ts'
-import { findClosestMatch } from '../../lib/did-you-mean.ts'
-import { ACKNOWLEDGED_WARNINGS_ANNOTATION } from '../../lib/kube-object.ts'
-import { listAcknowledgedCodes } from '../../model/config/acknowledgement-annotation.ts'
-import { CONFIG_PROBLEM_CODES } from '../../model/config/problem-codes.ts'
-import { quoteUserString } from '../../model/message-format.ts'
-import { NOT_ANNOUNCED_REASONS } from '../../plan/not-announced-reason.ts'
-import { SKIP_REASONS } from '../../plan/skip-reason.ts'
-import { CATALOGUE } from '../catalogue.ts'
+import { CATALOGUE } from '../findings/catalogue.ts'
+import { ALLOCATION_ERROR_CODES } from '../ipam/allocation-error.ts'
+import { ADDRESS_CONFLICT_CODES } from '../ipam/unallocated-pool-address-use.ts'
+import { formatFieldPath, type Problem } from '../lib/config-problem.ts'
+import { findClosestMatch } from '../lib/did-you-mean.ts'
+import { ACKNOWLEDGED_WARNINGS_ANNOTATION } from '../lib/kube-object.ts'
+import { listAcknowledgedCodes } from '../model/config/acknowledgement-annotation.ts'
+import { CONFIG_PROBLEM_CODES } from '../model/config/problem-codes.ts'
+import { quoteUserString } from '../model/message-format.ts'
+import { NOT_ANNOUNCED_REASONS } from '../plan/not-announced-reason.ts'
+import { SKIP_REASONS } from '../plan/skip-reason.ts'
 import { buildLintWarning, type LintContext } from './lint-context.ts'
 
 /** The codes that findings about a cluster can have. */

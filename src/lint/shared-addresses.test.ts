@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
-import { runWarningCases } from '../../../test/framework/builders/check/warning-fixture.ts'
+import { runWarningCases } from '../../test/framework/builders/check/warning-fixture.ts'
 import {
   buildCoreObject,
   buildHostnameSelector,
   buildL2Advertisement,
   buildNodeObject,
   buildPoolObject,
-} from '../../../test/framework/builders/model/kube-objects.ts'
-import { collectProblems } from '../../cli/check/collect-problems.ts'
+} from '../../test/framework/builders/model/kube-objects.ts'
+import { collectProblems } from '../cli/check/collect-problems.ts'
 
 const NODES = [buildNodeObject('n1', { zone: 'a', rack: '1' }), buildNodeObject('n2')]
 const POOLS = [buildPoolObject('lan', ['192.0.2.0/28']), buildPoolObject('dmz', ['198.51.100.0/28'])]

@@ -3,13 +3,13 @@
 
 import { isDeepStrictEqual } from 'node:util'
 import * as v from 'valibot'
-import type { Problem } from '../../lib/config-problem.ts'
-import type { KubeObject } from '../../lib/kube-object.ts'
-import { isManagedByController } from '../../model/config/managed-by.ts'
-import { formatNamedList, getNames } from '../../model/message-format.ts'
-import type { BGPAdvertisementSpec, L2AdvertisementSpec } from '../../model/resources.generated.ts'
-import { type EntriesOf, lenientObject, RawList, RawValue } from '../../model/schema.ts'
-import { ADDRESS_BITS } from '../../net/ip.ts'
+import type { Problem } from '../lib/config-problem.ts'
+import type { KubeObject } from '../lib/kube-object.ts'
+import { isManagedByController } from '../model/config/managed-by.ts'
+import { formatNamedList, getNames } from '../model/message-format.ts'
+import type { BGPAdvertisementSpec, L2AdvertisementSpec } from '../model/resources.generated.ts'
+import { type EntriesOf, lenientObject, RawList, RawValue } from '../model/schema.ts'
+import { ADDRESS_BITS } from '../net/ip.ts'
 import { buildLintWarning, type LintContext, listMetallbObjects } from './lint-context.ts'
 
 const AdvertisementSpec = lenientObject({

@@ -4,15 +4,15 @@
  * contains no Node.
  */
 
-import { compareStrings } from '../../lib/compare.ts'
-import { formatFieldPath, type Problem } from '../../lib/config-problem.ts'
-import type { KubeObject } from '../../lib/kube-object.ts'
-import { parseLabelSelectors } from '../../model/config/parse-selector.ts'
-import { LabelIndex } from '../../model/label-index.ts'
-import { matchesSelector, type Selector } from '../../model/label-selector.ts'
-import { formatDidYouMeanHint, formatList, getNames } from '../../model/message-format.ts'
-import type { Node } from '../../model/node/node.ts'
-import type { L2AdvertisementSpec, LabelSelector } from '../../model/resources.generated.ts'
+import { compareStrings } from '../lib/compare.ts'
+import { formatFieldPath, type Problem } from '../lib/config-problem.ts'
+import type { KubeObject } from '../lib/kube-object.ts'
+import { parseLabelSelectors } from '../model/config/parse-selector.ts'
+import { LabelIndex } from '../model/label-index.ts'
+import { matchesSelector, type Selector } from '../model/label-selector.ts'
+import { formatDidYouMeanHint, formatList, getNames } from '../model/message-format.ts'
+import type { Node } from '../model/node/node.ts'
+import type { L2AdvertisementSpec, LabelSelector } from '../model/resources.generated.ts'
 import {
   buildLintWarning,
   type LintContext,

@@ -7,15 +7,15 @@ import {
   runWarningCases,
   toLoadedManifests,
   type WarningCase,
-} from '../../../test/framework/builders/check/warning-fixture.ts'
+} from '../../test/framework/builders/check/warning-fixture.ts'
 import {
   buildBgpAdvertisement,
   buildCoreObject,
   buildL2Advertisement,
   buildNodeObject,
   buildPoolObject,
-} from '../../../test/framework/builders/model/kube-objects.ts'
-import { collectProblems } from '../../cli/check/collect-problems.ts'
+} from '../../test/framework/builders/model/kube-objects.ts'
+import { collectProblems } from '../cli/check/collect-problems.ts'
 
 const buildNode = (...ips: readonly string[]) =>
   buildNodeObject('n', {}, { addresses: ips.map((address) => ({ type: 'InternalIP', address })) })

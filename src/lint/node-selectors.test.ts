@@ -6,14 +6,14 @@ import {
   runWarningCases,
   toLoadedManifests,
   type WarningCase,
-} from '../../../test/framework/builders/check/warning-fixture.ts'
+} from '../../test/framework/builders/check/warning-fixture.ts'
 import {
   buildBgpAdvertisement,
   buildL2Advertisement,
   buildNodeObject,
   buildPeerObject,
-} from '../../../test/framework/builders/model/kube-objects.ts'
-import { collectProblems } from '../../cli/check/collect-problems.ts'
+} from '../../test/framework/builders/model/kube-objects.ts'
+import { collectProblems } from '../cli/check/collect-problems.ts'
 
 const buildRackSelector = (value: string) => ({ matchLabels: { rack: value } })
 const selectRack = (value: string) => ({ nodeSelectors: [buildRackSelector(value)] })

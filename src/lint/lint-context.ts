@@ -1,15 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Defines the input of the lint rules of `metallb check`, and helpers to build their warnings. */
 
-import type { ExcludedAddress } from '../../ipam/infrastructure-addresses.ts'
-import type { Problem } from '../../lib/config-problem.ts'
-import type { Diagnostic } from '../../lib/diagnostic.ts'
-import { type KubeObject, toObjectRef } from '../../lib/kube-object.ts'
-import type { LoadedConfig } from '../../model/config/load-config.ts'
-import type { ProblemReporter } from '../../model/config/problem-collector.ts'
-import type { Service } from '../../model/service/service.ts'
-import type { IpRange } from '../../net/prefix.ts'
-import type { FindingCode } from '../catalogue.ts'
+import type { FindingCode } from '../findings/catalogue.ts'
+import type { ExcludedAddress } from '../ipam/infrastructure-addresses.ts'
+import type { Problem } from '../lib/config-problem.ts'
+import type { Diagnostic } from '../lib/diagnostic.ts'
+import { type KubeObject, toObjectRef } from '../lib/kube-object.ts'
+import type { LoadedConfig } from '../model/config/load-config.ts'
+import type { ProblemReporter } from '../model/config/problem-collector.ts'
+import type { Service } from '../model/service/service.ts'
+import type { IpRange } from '../net/prefix.ts'
 
 /** A Pod network or a Service (cluster IP) network. */
 export type ClusterNetwork = Readonly<{ use: 'Pod' | 'Service'; text: string; range: IpRange }>

@@ -2,10 +2,10 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { describeContainerFailure } from '../diagnostics/rollout.ts'
+import { checkNodeStatus } from '../diagnostics/status-findings.ts'
+import type { NodeStatusRow } from '../diagnostics/status-response.ts'
 import { buildNotAnnouncedRemediation } from './remediation-hints.ts'
-import { describeContainerFailure } from './rollout.ts'
-import { checkNodeStatus } from './status-findings.ts'
-import type { NodeStatusRow } from './status-response.ts'
 
 const HINT_CASES = [
   {

@@ -7,7 +7,13 @@ import type { CoreV1Event } from '@kubernetes/client-node'
 import * as v from 'valibot'
 import type { Json } from '../lib/kube-json.ts'
 import { Name, parseOrNull } from '../model/schema.ts'
-import type { AnnouncerChangeRow } from './status-response.ts'
+
+export type AnnouncerChangeRow = Readonly<{
+  at: string
+  service: string
+  node: string
+  protocol: 'layer2' | 'bgp'
+}>
 
 type Announcer = Pick<AnnouncerChangeRow, 'node' | 'protocol'>
 

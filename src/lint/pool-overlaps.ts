@@ -2,17 +2,17 @@
 /** Lint rules for pools that overlap node addresses, gateways, the Pod network or the Service network. */
 
 import * as v from 'valibot'
-import { isBuggyIp } from '../../ipam/free-ranges.ts'
-import { describeExcludedAddress, type ExcludedAddress } from '../../ipam/infrastructure-addresses.ts'
-import type { Problem } from '../../lib/config-problem.ts'
-import { type KubeObject, toObjectRef } from '../../lib/kube-object.ts'
-import { pluralize } from '../../lib/plural.ts'
-import { ProblemCollector } from '../../model/config/problem-collector.ts'
-import { formatList, formatNamedList, quoteUserString } from '../../model/message-format.ts'
-import { NodeSpecFields, PoolSpecFields, ServiceCidrSpecFields } from '../../model/object-schemas.ts'
-import { parsePool } from '../../model/pool/parse-pool.ts'
-import type { AddressBlock, Pool } from '../../model/pool/pool.ts'
-import { compareIp } from '../../net/ip.ts'
+import { isBuggyIp } from '../ipam/free-ranges.ts'
+import { describeExcludedAddress, type ExcludedAddress } from '../ipam/infrastructure-addresses.ts'
+import type { Problem } from '../lib/config-problem.ts'
+import { type KubeObject, toObjectRef } from '../lib/kube-object.ts'
+import { pluralize } from '../lib/plural.ts'
+import { ProblemCollector } from '../model/config/problem-collector.ts'
+import { formatList, formatNamedList, quoteUserString } from '../model/message-format.ts'
+import { NodeSpecFields, PoolSpecFields, ServiceCidrSpecFields } from '../model/object-schemas.ts'
+import { parsePool } from '../model/pool/parse-pool.ts'
+import type { AddressBlock, Pool } from '../model/pool/pool.ts'
+import { compareIp } from '../net/ip.ts'
 import {
   convertCidrToRange,
   convertIpToRange,
@@ -21,7 +21,7 @@ import {
   type IpRange,
   parseCidr,
   subtractRanges,
-} from '../../net/prefix.ts'
+} from '../net/prefix.ts'
 import { buildLintWarning, type ClusterNetwork } from './lint-context.ts'
 
 /** Addresses and networks that the cluster's infrastructure uses, and that pools must not overlap. */

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Lint rule for Services that share an address, but whose L2Advertisements have no node in common. */
 
-import type { ConfigModel } from '../../model/config/config-model.ts'
-import { formatList, getNames } from '../../model/message-format.ts'
-import { mayShareAddress } from '../../model/service/compatibility.ts'
-import type { Service } from '../../model/service/service.ts'
-import { findServiceAdvertisements, resolveAssignedAddresses } from '../../plan/eligibility.ts'
+import type { ConfigModel } from '../model/config/config-model.ts'
+import { formatList, getNames } from '../model/message-format.ts'
+import { mayShareAddress } from '../model/service/compatibility.ts'
+import type { Service } from '../model/service/service.ts'
+import { findServiceAdvertisements, resolveAssignedAddresses } from '../plan/eligibility.ts'
 
 /**
  * Returns the message of the warning `sharedIPNodeMismatch` for each affected Service. One node announces an address,

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-import { runWarningCases, type WarningCase } from '../../../test/framework/builders/check/warning-fixture.ts'
+import { runWarningCases, type WarningCase } from '../../test/framework/builders/check/warning-fixture.ts'
 import {
   buildBgpAdvertisement,
   buildHostnameSelector,
@@ -7,8 +7,8 @@ import {
   buildNodeObject,
   buildPeerObject,
   buildPoolObject,
-} from '../../../test/framework/builders/model/kube-objects.ts'
-import { collectProblems } from '../../cli/check/collect-problems.ts'
+} from '../../test/framework/builders/model/kube-objects.ts'
+import { collectProblems } from '../cli/check/collect-problems.ts'
 
 const POOLS = [buildPoolObject('a', ['192.0.2.0/28']), buildPoolObject('b', ['198.51.100.0/28'])]
 const NODES = [buildNodeObject('edge'), buildNodeObject('inner')]

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-import { runWarningCases, type WarningCase } from '../../../test/framework/builders/check/warning-fixture.ts'
+import { runWarningCases, type WarningCase } from '../../test/framework/builders/check/warning-fixture.ts'
 import {
   buildCoreObject,
   buildMetallbObject,
   buildPoolObject,
-} from '../../../test/framework/builders/model/kube-objects.ts'
-import { collectProblems } from '../../cli/check/collect-problems.ts'
-import { RESERVATION_ANNOTATION } from '../../model/pool/reservation.ts'
+} from '../../test/framework/builders/model/kube-objects.ts'
+import { collectProblems } from '../cli/check/collect-problems.ts'
+import { RESERVATION_ANNOTATION } from '../model/pool/reservation.ts'
 
 const IP = '192.0.2.5'
 const lan = buildPoolObject('lan', ['192.0.2.0/28'])

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { buildClusterNetwork } from '../../../test/framework/builders/check/warning-fixture.ts'
-import { buildPoolObject } from '../../../test/framework/builders/model/kube-objects.ts'
-import { buildExcludedAddresses } from '../../ipam/infrastructure-addresses.ts'
+import { buildClusterNetwork } from '../../test/framework/builders/check/warning-fixture.ts'
+import { buildPoolObject } from '../../test/framework/builders/model/kube-objects.ts'
+import { buildExcludedAddresses } from '../ipam/infrastructure-addresses.ts'
 import { lintPoolOverlaps } from './pool-overlaps.ts'
 
 test('lintPoolOverlaps names the gateway and the name server in a pool, and suggests the remaining range', () => {

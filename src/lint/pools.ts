@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Lint rules for pools that overlap addresses in use, are too large, or are not advertised. */
 
-import type { Problem } from '../../lib/config-problem.ts'
-import { ACKNOWLEDGED_WARNINGS_ANNOTATION, type KubeObject } from '../../lib/kube-object.ts'
-import { quoteUserString } from '../../model/message-format.ts'
-import type { Pool } from '../../model/pool/pool.ts'
-import { adoptFindingCode } from '../finding.ts'
+import { adoptFindingCode } from '../findings/finding.ts'
+import type { Problem } from '../lib/config-problem.ts'
+import { ACKNOWLEDGED_WARNINGS_ANNOTATION, type KubeObject } from '../lib/kube-object.ts'
+import { quoteUserString } from '../model/message-format.ts'
+import type { Pool } from '../model/pool/pool.ts'
 import { buildLintWarning, type LintContext, listMetallbObjects } from './lint-context.ts'
 import { getAddressFieldPath, lintPoolOverlaps } from './pool-overlaps.ts'
 

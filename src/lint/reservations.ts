@@ -3,11 +3,11 @@
  * Validates AddressReservations against the pools. `metallb check` and the webhook report these problems before the
  * controller sees the objects.
  */
-import type { AllocationTable } from '../../ipam/allocation-table.ts'
-import { validateReservation } from '../../ipam/reservation-policy.ts'
-import type { Problem } from '../../lib/config-problem.ts'
-import { isAddressRetentionRecord, type KubeObject, RESERVATION_KIND, toObjectRef } from '../../lib/kube-object.ts'
-import { parseReservation } from '../../model/pool/reservation.ts'
+import type { AllocationTable } from '../ipam/allocation-table.ts'
+import { validateReservation } from '../ipam/reservation-policy.ts'
+import type { Problem } from '../lib/config-problem.ts'
+import { isAddressRetentionRecord, type KubeObject, RESERVATION_KIND, toObjectRef } from '../lib/kube-object.ts'
+import { parseReservation } from '../model/pool/reservation.ts'
 import { buildLintWarning } from './lint-context.ts'
 
 /**

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Lint rules for advertisements that match no pool or peer, and for BGPPeers that no advertisement uses. */
 
-import type { Problem } from '../../lib/config-problem.ts'
-import type { KubeObject } from '../../lib/kube-object.ts'
-import type { BgpAdvertisement } from '../../model/advertisement/advertisement.ts'
-import { formatList, formatNamedList } from '../../model/message-format.ts'
-import { haveCommonNode } from '../../model/node/node-overlap.ts'
-import type { Peer } from '../../model/peer/peer.ts'
-import type { BGPAdvertisementSpec, L2AdvertisementSpec } from '../../model/resources.generated.ts'
+import type { Problem } from '../lib/config-problem.ts'
+import type { KubeObject } from '../lib/kube-object.ts'
+import type { BgpAdvertisement } from '../model/advertisement/advertisement.ts'
+import { formatList, formatNamedList } from '../model/message-format.ts'
+import { haveCommonNode } from '../model/node/node-overlap.ts'
+import type { Peer } from '../model/peer/peer.ts'
+import type { BGPAdvertisementSpec, L2AdvertisementSpec } from '../model/resources.generated.ts'
 import { lintIneffectiveRestrictions } from './ineffective-restrictions.ts'
 import { buildLintWarning, type LintContext, listMetallbObjects } from './lint-context.ts'
 
