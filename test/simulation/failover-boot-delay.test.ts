@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { mock, test } from 'node:test'
 import type { BgpAnnouncer } from '../../src/speaker/bgp/bgp-announcer.ts'
-import { BOOT_DELAY_MS } from '../../src/speaker/membership/boot-delay.ts'
+import { BOOT_DELAY_MS } from '../../src/speaker/standing/boot-delay.ts'
 import { buildBgpAdvertisement, buildPeerObject } from '../framework/builders/model/kube-objects.ts'
 import { IDLE_BGP_ANNOUNCER } from '../framework/builders/speaker/connection-forwarding-fixture.ts'
 import { FAST_DETECTOR, SimSpeakerCluster, type SpeakerNodeSettings } from '../framework/fake/speaker-cluster.ts'

@@ -2,7 +2,7 @@
 /** Tests that a speaker announces no address that belongs to a peer: around a loss of carrier, and during a drain. */
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
-import { HANDOVER_MS } from '../../src/speaker/layer2/drain.ts'
+import { HANDOVER_MS } from '../../src/speaker/standing/drain.ts'
 import { BFD_MESH_CONFIG, FAST_DETECTOR, type LinkSpec, SimSpeakerCluster } from '../framework/fake/speaker-cluster.ts'
 import type { SimSpeakerNode } from '../framework/fake/speaker-node.ts'
 import { readAnnouncedAddress } from './random-faults/client-network.ts'

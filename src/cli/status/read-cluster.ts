@@ -7,8 +7,8 @@ import {
   buildStatusResponse,
   type StatusWithSymptoms,
 } from '../../cluster-state/responses/status-and-doctor-responses.ts'
-import type { StatusSources } from '../../cluster-state/responses/status-sources.ts'
 import { fetchServiceEndpoints } from '../../cluster-state/service-endpoints.ts'
+import type { StatusSources } from '../../cluster-state/status-sources.ts'
 import { readLastGoodConfigMap } from '../../daemon/last-good-configmap.ts'
 import type { DoctorCheckResult, DoctorResponse } from '../../diagnostics/run-doctor-checks.ts'
 import type { StatusResponse } from '../../diagnostics/status-response.ts'

@@ -37,11 +37,11 @@ import { listGatewayAddresses, type Pool } from '../../model/pool/pool.ts'
 import { formatIp } from '../../net/ip.ts'
 import { findLastResortReason } from '../../plan/last-resort.ts'
 import type { ClusterView } from '../cluster-view.ts'
+import type { StatusSources } from '../status-sources.ts'
 import { DIAGNOSTICS_FEATURES } from './features.ts'
 import { buildReservationRows } from './reservation-status-rows.ts'
 import { buildAnnouncementPlannerInput, getDrainOnCordonPolicy } from './service-dry-run.ts'
 import { type AnnouncersByService, buildServiceRows } from './service-status-rows.ts'
-import type { StatusSources } from './status-sources.ts'
 import { markUnannouncedAddress } from './unannounced-addresses.ts'
 
 /** Builds the overview. Each Service has the code of its own condition, and no root cause yet. */

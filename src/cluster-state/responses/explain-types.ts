@@ -5,8 +5,8 @@ import type { ExplainResponse, ExplainStep } from '../../diagnostics/explain-res
 import type { ServiceAnnouncer, ServiceStatusRow, StatusResponse } from '../../diagnostics/status-response.ts'
 import type { ObjectLabel } from '../../findings/finding.ts'
 import type { RecentLogBuffer } from '../../server/recent-log-buffer.ts'
+import type { StatusSources } from '../status-sources.ts'
 import type { StatusWithSymptoms } from './status-and-doctor-responses.ts'
-import type { StatusSources } from './status-sources.ts'
 
 /**
  * Builds the step about the hosts that replied to a probe for the queried address. `users` are the Services that have

@@ -12,7 +12,7 @@ import type { Pool } from '../../model/pool/pool.ts'
 import type { Endpoint } from '../../model/service/endpoint-slice.ts'
 import type { Service } from '../../model/service/service-types.ts'
 import type { ClusterState } from '../../plan/planner-input.ts'
-import type { StatusSources } from './status-sources.ts'
+import type { StatusSources } from '../status-sources.ts'
 
 /** The export of src/features/NAME/diagnostics.ts. */
 export type DiagnosticsFeature = FeatureChecks &

@@ -14,8 +14,8 @@ import { parseIp } from '../../net/ip.ts'
 import { resolveAssignedAddresses } from '../../plan/eligibility.ts'
 import { checkAdvertisedExternally, isIntentionallyNotAnnounced } from '../../plan/not-announced-reason.ts'
 import type { ClusterView } from '../cluster-view.ts'
+import { checkNonServiceAddressConflict } from '../non-service-addresses.ts'
 import type { CachedService } from '../service-cache.ts'
-import { checkNonServiceAddressConflict } from './non-service-addresses.ts'
 
 /** The announcing nodes by `namespace/name`, or null if they are unknown. */
 export type AnnouncersByService = ReadonlyMap<string, readonly ServiceAnnouncer[]> | null

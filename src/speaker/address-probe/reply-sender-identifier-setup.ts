@@ -2,10 +2,10 @@
 import { systemClock as clock } from '../../lib/clock.ts'
 import { openArpNdpProbeSocket } from '../../os/packet-sockets.ts'
 import { findGatewayByMac } from '../../os/procfs.ts'
-import type { MembershipCoordinator } from '../membership/coordinator.ts'
 import { isLiveMember } from '../membership/join-loop.ts'
 import { decodeSpeakerMetadata } from '../membership/node-meta.ts'
 import type { SpeakerStateView } from '../read-only-state-view.ts'
+import type { MembershipCoordinator } from '../standing/coordinator.ts'
 import { ProbeQueue, type ProbeQueueOptions } from './probe-queue.ts'
 import { ProbeReplySenderIdentifier } from './reply-sender-identifier.ts'
 

@@ -3,7 +3,7 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { RunDirectory } from '../../server/run-directory.ts'
-import { type BootRecord, isSameBoot } from '../membership/boot-delay.ts'
+import { type BootRecord, isSameBoot } from '../standing/boot-delay.ts'
 
 /** A speaker that starts later than this after the boot finds the Pod network running. */
 export const MAX_UPTIME_MS = 300_000

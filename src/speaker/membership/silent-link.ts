@@ -9,7 +9,6 @@
 import type { L2Responder } from '../../l2/responder.ts'
 import { runInBackground } from '../../lib/background-task.ts'
 import { type Clock, sleep } from '../../lib/clock.ts'
-import type { FailbackDelay } from '../layer2/failback.ts'
 import type { MemberlistLink } from './memberlist-link.ts'
 import type { SpeakerList } from './speaker-list.ts'
 
@@ -30,7 +29,8 @@ type SilentLinkDetectorOptions = Readonly<{
   link: Pick<MemberlistLink, 'probe' | 'state'>
   speakerList: SpeakerList
   responder: Pick<L2Responder, 'setGuard'>
-  failback?: FailbackDelay
+  /** Whether --l2-failback keeps a returning node from taking its addresses back at once. */
+  delaysFailback: boolean
   clock: Clock
 }>
 
@@ -64,7 +64,7 @@ export class SilentLinkDetector {
     // link then counts as silent as soon as a BFD check hears nobody.
     speakerList.onBfdContact((isHeard) => {
       if (isHeard) this.#onHeard(true)
-      else if (options.failback) this.#onSilence()
+      else if (options.delaysFailback) this.#onSilence()
       this.#startPolling()
     })
 

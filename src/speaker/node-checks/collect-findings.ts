@@ -4,8 +4,8 @@ import type { Finding } from '../../findings/finding.ts'
 import { filterExcludedLinks } from '../../l2/interface-filter.ts'
 import { hasStrictRpFilter, readDefaultRouteInterface } from '../../os/procfs.ts'
 import type { SpeakerComponents } from '../feature.ts'
-import { listRequiredInterfaces, listUnusableInterfaces } from '../layer2/unusable-interfaces.ts'
 import { decodeSpeakerMetadata } from '../membership/node-meta.ts'
+import { listRequiredInterfaces, listUnusableInterfaces } from '../standing/unusable-interfaces.ts'
 import { type NodeCheckInput, type OtherSpeakerConnectivity, runNodeChecks } from './checks.ts'
 
 /**

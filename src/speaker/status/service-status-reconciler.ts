@@ -17,7 +17,7 @@ import { OperationalError } from '../../lib/errors.ts'
 import { compareResourceVersions, type KubeObject, type ObjectWatchEvent } from '../../lib/kube-object.ts'
 import type { Log } from '../../lib/log.ts'
 import { WorkQueue } from '../../lib/workqueue.ts'
-import { HANDOVER_MS } from '../layer2/drain.ts'
+import { HANDOVER_MS } from '../standing/drain.ts'
 import type { ClusterRateLimiter } from './cluster-rate-limiter.ts'
 import {
   diffServiceStatus,

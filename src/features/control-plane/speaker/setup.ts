@@ -17,9 +17,9 @@ import {
   getProcessPauseThresholdMs,
   type MemberlistConfig,
 } from '../../../speaker/membership/config.ts'
-import type { MembershipCoordinator } from '../../../speaker/membership/coordinator.ts'
-import { createSpeakerMembership } from '../../../speaker/membership/setup.ts'
-import type { SpeakerMembershipDeps } from '../../../speaker/membership/setup-options.ts'
+import type { MembershipCoordinator } from '../../../speaker/standing/coordinator.ts'
+import { createSpeakerMembership } from '../../../speaker/standing/setup.ts'
+import type { SpeakerMembershipDeps } from '../../../speaker/standing/setup-options.ts'
 import type { ControlPlaneFlags } from '../flags.ts'
 import type { ControlPlaneProblem } from '../status.ts'
 import type { ForwarderDeps } from './forwarder.ts'

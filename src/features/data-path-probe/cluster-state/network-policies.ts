@@ -2,7 +2,7 @@
 /** Reads the NetworkPolicies of the Services whose probes have failed, and applies them to the results. */
 
 import * as v from 'valibot'
-import type { StatusSources } from '../../../cluster-state/responses/status-sources.ts'
+import type { StatusSources } from '../../../cluster-state/status-sources.ts'
 import type { ClusterOverview, ObservedDataPathResult } from '../../../diagnostics/status-response.ts'
 import { isDataPathFailure } from '../../../findings/data-path-result.ts'
 import type { ServiceBackends, TargetPortProbe } from '../../../findings/service-backends.ts'

@@ -2,7 +2,7 @@
 /** Adds the results of the speakers' data path probes to the cluster overview, and prepares them for the doctor check. */
 
 import * as v from 'valibot'
-import type { StatusSources } from '../../../cluster-state/responses/status-sources.ts'
+import type { StatusSources } from '../../../cluster-state/status-sources.ts'
 import { explainsFailedConnections } from '../../../diagnostics/backend-checks.ts'
 import type { FullSnapshot } from '../../../diagnostics/checks/check.ts'
 import { type ClusterFacts } from '../../../diagnostics/cluster-facts.ts'

@@ -16,9 +16,9 @@ import type { ProbeQueue } from '../../../speaker/address-probe/probe-queue.ts'
 import type { ProbeReplySenderIdentifier } from '../../../speaker/address-probe/reply-sender-identifier.ts'
 import type { SpeakerContext } from '../../../speaker/feature.ts'
 import type { ProbeSenderAddressPolicy } from '../../../speaker/layer2/probe-sender-policy.ts'
-import type { MembershipCoordinator } from '../../../speaker/membership/coordinator.ts'
 import type { Speaker } from '../../../speaker/reconciler.ts'
 import type { CachedService } from '../../../speaker/service-cache.ts'
+import type { MembershipCoordinator } from '../../../speaker/standing/coordinator.ts'
 import {
   assignDataPathProbes,
   assignSuccessorProbes,

@@ -28,8 +28,8 @@ import { formatIp, type IpFamily } from '../../../net/ip.ts'
 import type { Link, RouteEgress } from '../../../net/links.ts'
 import type { InterfaceWithNeighborProtocol } from '../../../net/neighbor-fast-path.ts'
 import type { TableEntry } from '../../../nftables-agent/agent-protocol.ts'
-import type { GatewayResults } from '../../../speaker/membership/last-resort-tracker.ts'
 import type { ServicePlans } from '../../../speaker/planner.ts'
+import type { GatewayResults } from '../../../speaker/standing/last-resort-tracker.ts'
 import { ReturnPath } from './feature.ts'
 
 const [GATEWAY, ADDRESS] = ['192.0.2.1', '192.0.2.80']

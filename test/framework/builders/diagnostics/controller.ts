@@ -3,7 +3,7 @@
 import type { ExplainInputs } from '../../../../src/cluster-state/responses/explain-types.ts'
 import { buildAllocationTable } from '../../../../src/cluster-state/responses/service-dry-run.ts'
 import type { AnnouncersByService } from '../../../../src/cluster-state/responses/service-status-rows.ts'
-import type { StatusSources } from '../../../../src/cluster-state/responses/status-sources.ts'
+import type { StatusSources } from '../../../../src/cluster-state/status-sources.ts'
 import { Controller } from '../../../../src/controller/controller.ts'
 import { type Clock, systemClock } from '../../../../src/lib/clock.ts'
 import type { KubeObject } from '../../../../src/lib/kube-object.ts'

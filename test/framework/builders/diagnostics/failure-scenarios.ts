@@ -10,8 +10,8 @@ import {
   buildDoctorResponse,
   buildStatusResponse,
 } from '../../../../src/cluster-state/responses/status-and-doctor-responses.ts'
-import type { StatusSources } from '../../../../src/cluster-state/responses/status-sources.ts'
 import { ServiceCache } from '../../../../src/cluster-state/service-cache.ts'
+import type { StatusSources } from '../../../../src/cluster-state/status-sources.ts'
 import { type ClusterFacts } from '../../../../src/diagnostics/cluster-facts.ts'
 import {
   type BgpSessionStatusRow,

@@ -4,20 +4,20 @@
  * `doctor`.
  */
 
-import { quoteShellArgument } from '../../diagnostics/suggested-object-edit.ts'
-import type { Remediation } from '../../findings/finding.ts'
-import { isAutomaticRequest, parseAllocationRequest } from '../../ipam/allocation-request.ts'
+import { quoteShellArgument } from '../diagnostics/suggested-object-edit.ts'
+import type { Remediation } from '../findings/finding.ts'
+import { isAutomaticRequest, parseAllocationRequest } from '../ipam/allocation-request.ts'
 import {
   describeExcludedAddress,
   type ExcludedAddresses,
   findAssignedInfrastructureAddress,
   listInfrastructureAddresses,
-} from '../../ipam/infrastructure-addresses.ts'
-import type { KubeObject } from '../../lib/kube-object.ts'
-import { findClusterNetworks, type InfrastructureAddresses } from '../../lint/pool-overlaps.ts'
-import type { ConfigModel } from '../../model/config/config-model.ts'
-import type { Service } from '../../model/service/service.ts'
-import type { ClusterView } from '../cluster-view.ts'
+} from '../ipam/infrastructure-addresses.ts'
+import type { KubeObject } from '../lib/kube-object.ts'
+import { findClusterNetworks, type InfrastructureAddresses } from '../lint/pool-overlaps.ts'
+import type { ConfigModel } from '../model/config/config-model.ts'
+import type { Service } from '../model/service/service.ts'
+import type { ClusterView } from './cluster-view.ts'
 
 /**
  * Returns the addresses and cluster networks that no pool should contain. `serviceCidrs` is null if they are unknown.

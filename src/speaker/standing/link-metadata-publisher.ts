@@ -3,10 +3,10 @@ import { filterExcludedLinks, isUsableWithCarrier } from '../../l2/interface-fil
 import type { Clock, Timer } from '../../lib/clock.ts'
 import type { ConfigModel } from '../../model/config/config-model.ts'
 import type { Link } from '../../net/links.ts'
-import { UnusableInterfaceTracker } from '../layer2/unusable-interfaces.ts'
+import type { SpeakerList } from '../membership/speaker-list.ts'
 import { buildL2AdvertisementScope, buildLinkMetadata, type L2AdvertisementScope } from './interface-metadata.ts'
 import type { SpeakerMembershipOptions } from './setup-options.ts'
-import type { SpeakerList } from './speaker-list.ts'
+import { UnusableInterfaceTracker } from './unusable-interfaces.ts'
 
 /**
  * Publishes the state of this node's interfaces in its memberlist metadata, now and after each change. A loss of

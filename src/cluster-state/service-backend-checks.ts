@@ -1,19 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Implements the checks that `metallb status` runs on Service specs and on the Pods behind the Services. */
 
-import { addPodDiagnosis, describeRefusedPorts } from '../../diagnostics/backend-checks.ts'
-import { MAX_MISSPELLED_ANNOTATIONS } from '../../diagnostics/fix-candidates.ts'
-import { describeSourceRestrictions, findUnrestrictedAddresses } from '../../diagnostics/source-restrictions.ts'
-import type { ServiceStatusRow } from '../../diagnostics/status-response.ts'
-import type { Finding } from '../../findings/finding.ts'
-import type { ServiceBackends } from '../../findings/service-backends.ts'
-import type { KubeObject } from '../../lib/kube-object.ts'
-import { checkForeignAnnotations } from '../../model/service/foreign-address-annotations.ts'
-import type { Service } from '../../model/service/service.ts'
-import { describeIneffectiveRequest, findUnknownAnnotations } from '../../model/service/service-annotations.ts'
-import type { Ip } from '../../net/ip.ts'
-import type { ClusterView } from '../cluster-view.ts'
-import type { CachedService } from '../service-cache.ts'
+import { addPodDiagnosis, describeRefusedPorts } from '../diagnostics/backend-checks.ts'
+import { MAX_MISSPELLED_ANNOTATIONS } from '../diagnostics/fix-candidates.ts'
+import { describeSourceRestrictions, findUnrestrictedAddresses } from '../diagnostics/source-restrictions.ts'
+import type { ServiceStatusRow } from '../diagnostics/status-response.ts'
+import type { Finding } from '../findings/finding.ts'
+import type { ServiceBackends } from '../findings/service-backends.ts'
+import type { KubeObject } from '../lib/kube-object.ts'
+import { checkForeignAnnotations } from '../model/service/foreign-address-annotations.ts'
+import type { Service } from '../model/service/service.ts'
+import { describeIneffectiveRequest, findUnknownAnnotations } from '../model/service/service-annotations.ts'
+import type { Ip } from '../net/ip.ts'
+import type { ClusterView } from './cluster-view.ts'
+import type { CachedService } from './service-cache.ts'
 
 /** Returns whether the Service has both an address and a Pod selector, so that clients can reach Pods through it. */
 export function hasAddressAndPodSelector({ service, current }: CachedService): boolean {

@@ -8,18 +8,18 @@ import type { ConfigModel } from '../../model/config/config-model.ts'
 import { isNodeDrained, type Node } from '../../model/node/node.ts'
 import type { PlannedService } from '../announce-decision-observer.ts'
 import type { HealthCheckSetup } from '../health-checks/setup.ts'
-import type { Layer2DrainSequencer } from '../layer2/drain.ts'
-import type { FailbackController } from '../layer2/failback.ts'
+import type { MemberlistConfig } from '../membership/config.ts'
+import type { MembershipView } from '../membership/member-view.ts'
+import type { MemberlistLink } from '../membership/memberlist-link.ts'
+import type { SpeakerMembership } from '../membership/membership.ts'
+import type { NodeCache } from '../membership/node-cache.ts'
+import type { SilentLinkDetector } from '../membership/silent-link.ts'
+import type { SpeakerList } from '../membership/speaker-list.ts'
 import type { BootDelay } from './boot-delay.ts'
-import type { MemberlistConfig } from './config.ts'
+import { computeShutdownHandoverMs, type Layer2DrainSequencer } from './drain.ts'
+import type { FailbackController } from './failback.ts'
 import type { LastResortTracker } from './last-resort-tracker.ts'
-import type { MembershipView } from './member-view.ts'
-import type { MemberlistLink } from './memberlist-link.ts'
-import type { SpeakerMembership } from './membership.ts'
-import type { NodeCache } from './node-cache.ts'
 import type { RejoinHold } from './rejoin-hold.ts'
-import type { SilentLinkDetector } from './silent-link.ts'
-import type { SpeakerList } from './speaker-list.ts'
 
 /** The components that a `MembershipCoordinator` drives and closes, and the speaker's settings that it needs. */
 export type MembershipCoordinatorOptions = Readonly<{
@@ -177,7 +177,7 @@ export class MembershipCoordinator implements SpeakerMembership {
   }
 
   leave(serviceCount: number): Promise<void> {
-    return this.speakerList.leave(serviceCount)
+    return this.speakerList.leave(computeShutdownHandoverMs(serviceCount))
   }
 
   close(): void {

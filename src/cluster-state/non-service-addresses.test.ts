@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { buildService, withIngressIps } from '../../../test/framework/builders/ipam/parsed-objects.ts'
-import { buildExcludedAddresses } from '../../ipam/infrastructure-addresses.ts'
+import { buildService, withIngressIps } from '../../test/framework/builders/ipam/parsed-objects.ts'
+import { buildExcludedAddresses } from '../ipam/infrastructure-addresses.ts'
 import { checkNonServiceAddressConflict } from './non-service-addresses.ts'
 
 test('checkNonServiceAddressConflict says that the address of a Service is the VIP of the API server', () => {

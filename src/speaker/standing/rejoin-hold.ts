@@ -7,10 +7,10 @@
 import { filterExcludedLinks, isUsableWithCarrier } from '../../l2/interface-filter.ts'
 import { runInBackground } from '../../lib/background-task.ts'
 import { awaitWithTimeout, type Clock, type Timer } from '../../lib/clock.ts'
-import type { MemberlistLink } from './memberlist-link.ts'
+import type { MemberlistLink } from '../membership/memberlist-link.ts'
+import type { SilentLinkDetector } from '../membership/silent-link.ts'
+import type { SpeakerList } from '../membership/speaker-list.ts'
 import type { SpeakerMembershipOptions } from './setup-options.ts'
-import type { SilentLinkDetector } from './silent-link.ts'
-import type { SpeakerList } from './speaker-list.ts'
 
 /** A missing peer may really be dead, and this node must then announce its addresses. */
 const MAX_HOLD_MS = 5000

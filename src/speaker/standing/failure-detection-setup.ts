@@ -8,16 +8,16 @@ import type { Clock, Timer } from '../../lib/clock.ts'
 import { OperationalError } from '../../lib/errors.ts'
 import type { BfdFastPath } from '../../net/bfd-fast-path.ts'
 import { lookUpNeighborMac } from '../../os/procfs.ts'
-import { FailbackController } from '../layer2/failback.ts'
-import type { BfdMeshCallbacks } from './bfd-failure-detector.ts'
-import { getProcessPauseThresholdMs } from './config.ts'
+import type { BfdMeshCallbacks } from '../membership/bfd-failure-detector.ts'
+import { getProcessPauseThresholdMs } from '../membership/config.ts'
+import { MemberlistLink } from '../membership/memberlist-link.ts'
+import type { NodeCache } from '../membership/node-cache.ts'
+import { decodeSpeakerMetadata } from '../membership/node-meta.ts'
+import { SilentLinkDetector } from '../membership/silent-link.ts'
+import { SpeakerList } from '../membership/speaker-list.ts'
 import type { MembershipCoordinatorOptions } from './coordinator.ts'
-import { MemberlistLink } from './memberlist-link.ts'
-import type { NodeCache } from './node-cache.ts'
-import { decodeSpeakerMetadata } from './node-meta.ts'
+import { FailbackController } from './failback.ts'
 import type { SpeakerMembershipDeps, SpeakerMembershipOptions } from './setup-options.ts'
-import { SilentLinkDetector } from './silent-link.ts'
-import { SpeakerList } from './speaker-list.ts'
 
 type FailureDetection = Pick<
   MembershipCoordinatorOptions,
@@ -71,7 +71,7 @@ export async function createFailureDetection(
     else failback?.onRefuted()
   })
 
-  const silentLink = new SilentLinkDetector({ ...options, link, speakerList, clock })
+  const silentLink = new SilentLinkDetector({ ...options, link, speakerList, clock, delaysFailback: failback !== null })
   const detection = { speakerList, link, silentLink, failback, portConflicts, fastPath }
   holdDownWhenUnplugged(detection, options, clock)
   holdDownAfterStartApart(detection)

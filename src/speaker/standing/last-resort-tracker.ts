@@ -14,8 +14,8 @@ import type { Pool } from '../../model/pool/pool.ts'
 import type { LinkMonitor } from '../../net/links.ts'
 import { listPoolLinks } from '../../plan/l2-usable-interfaces.ts'
 import { deriveLastResortState } from '../../plan/last-resort.ts'
-import { decodeSpeakerMetadata } from './node-meta.ts'
-import type { SpeakerList } from './speaker-list.ts'
+import { decodeSpeakerMetadata } from '../membership/node-meta.ts'
+import type { SpeakerList } from '../membership/speaker-list.ts'
 
 export type LastResortTrackerOptions = Readonly<{
   node: string

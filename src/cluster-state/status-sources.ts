@@ -2,13 +2,13 @@
 /** Defines the input of `status`, `doctor` and `explain`. */
 
 import type { V1NetworkPolicy } from '@kubernetes/client-node'
-import type { FullSnapshot } from '../../diagnostics/checks/check.ts'
-import type { ClusterFacts } from '../../diagnostics/cluster-facts.ts'
-import type { OnDemandDataPathProbes } from '../../findings/data-path-result.ts'
-import type { Json } from '../../lib/kube-json.ts'
-import type { Endpoint } from '../../model/service/endpoint-slice.ts'
-import type { SpeakerCachedService } from '../../model/service/service.ts'
-import type { ClusterView } from '../cluster-view.ts'
+import type { FullSnapshot } from '../diagnostics/checks/check.ts'
+import type { ClusterFacts } from '../diagnostics/cluster-facts.ts'
+import type { OnDemandDataPathProbes } from '../findings/data-path-result.ts'
+import type { Json } from '../lib/kube-json.ts'
+import type { Endpoint } from '../model/service/endpoint-slice.ts'
+import type { SpeakerCachedService } from '../model/service/service.ts'
+import type { ClusterView } from './cluster-view.ts'
 
 export type StatusSources = Readonly<{
   view: ClusterView

@@ -7,12 +7,12 @@ import type { BfdFastPath } from '../../net/bfd-fast-path.ts'
 import type { LinkMonitor } from '../../net/links.ts'
 import type { SocketFactory } from '../../net/socket-interfaces.ts'
 import type { HealthCheckRunnerOptions } from '../health-checks/runner.ts'
-import type { FailbackDelay } from '../layer2/failback.ts'
 import type { ProbeSenderAddressPolicy } from '../layer2/probe-sender-policy.ts'
+import type { MemberlistConfig } from '../membership/config.ts'
+import type { SpeakerDiscovery, SpeakerDiscoveryOptions } from '../membership/discovery.ts'
+import type { MemberlistLinkOptions } from '../membership/memberlist-link.ts'
 import type { BootRecord } from './boot-delay.ts'
-import type { MemberlistConfig } from './config.ts'
-import type { SpeakerDiscovery, SpeakerDiscoveryOptions } from './discovery.ts'
-import type { MemberlistLinkOptions } from './memberlist-link.ts'
+import type { FailbackDelay } from './failback.ts'
 
 export type SpeakerMembershipOptions = Readonly<{
   config: MemberlistConfig

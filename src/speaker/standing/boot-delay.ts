@@ -7,8 +7,8 @@ import { createFinding, type Finding } from '../../findings/finding.ts'
 import type { Clock, Timer } from '../../lib/clock.ts'
 import type { Log } from '../../lib/log.ts'
 import { formatTime } from '../../lib/time-format.ts'
-import type { SilentLinkDetector } from './silent-link.ts'
-import type { SpeakerList } from './speaker-list.ts'
+import type { SilentLinkDetector } from '../membership/silent-link.ts'
+import type { SpeakerList } from '../membership/speaker-list.ts'
 
 export const BOOT_DELAY_MS = 30_000
 /** The time of a boot is computed from two clocks, so two readings differ slightly. */
