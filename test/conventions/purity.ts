@@ -6,7 +6,7 @@
 import { getLayer, parseImports } from './imports.ts'
 import { stripComments } from './strip-comments.ts'
 
-const PURE_LAYERS = new Set(['model', 'plan', 'ipam', 'diagnostics'])
+const PURE_LAYERS = new Set(['model', 'plan', 'ipam', 'findings', 'lint', 'diagnostics'])
 /** Protocol directories, which are pure except for their I/O modules. */
 const PROTOCOL_DIRS = ['src/bfd/', 'src/bgp/', 'src/gossip/']
 const IO_MODULES = [

@@ -10,8 +10,8 @@ import {
 import type { Finding } from '../../findings/finding.ts'
 import { canonicalizeAddresses, getStatusAddresses } from '../../ipam/service-address-index.ts'
 import type { Service } from '../../model/service/service.ts'
-import { buildControlPlaneFinding, diagnoseControlPlane } from './findings.ts'
 import type { ControlPlaneReport } from './report.ts'
+import { buildControlPlaneFinding, diagnoseControlPlane } from './status-findings.ts'
 import { formatControlPlaneHeadline } from './summary.ts'
 
 declare module '../../diagnostics/checks/check.ts' {

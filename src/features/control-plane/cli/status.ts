@@ -15,8 +15,8 @@ import { compareFindings } from '../../../findings/finding.ts'
 import { OperationalError } from '../../../lib/errors.ts'
 import { parseIp } from '../../../net/ip.ts'
 import { fetchControlPlaneStatus } from '../cluster-state/fetch-status.ts'
-import { diagnoseControlPlane } from '../findings.ts'
 import type { ControlPlaneStatus } from '../status.ts'
+import { diagnoseControlPlane } from '../status-findings.ts'
 import {
   type ControlPlaneObservation,
   formatBackendStates,

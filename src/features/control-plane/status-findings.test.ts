@@ -4,8 +4,8 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { buildControlPlaneStatus, VIP } from '../../../test/framework/builders/control-plane-objects.ts'
 import { type BackendState, MAX_CONTROL_PLANE_NODES } from '../../model/node/control-plane.ts'
-import { diagnoseControlPlane } from './findings.ts'
 import { type ControlPlaneStatus, parseControlPlaneStatus } from './status.ts'
+import { diagnoseControlPlane } from './status-findings.ts'
 import {
   type ControlPlaneObservation,
   formatControlPlaneBackends,
