@@ -250,7 +250,7 @@ const SKIP_CASES: Readonly<{ name: string; testCase: Case; reason: SkipReason; m
       fields: { failingHealthChecks: new Map([['8080/' as const, new Set(['n1'])]]) },
     },
     reason: 'healthCheckFailing',
-    message: /n1 fails the health check of default\/web on port 8080/,
+    message: /n1 fails the health check on port 8080/,
   },
   {
     name: 'with policy Local and no local endpoint',

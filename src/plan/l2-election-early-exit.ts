@@ -5,14 +5,11 @@
  * nodes), and only the owner runs the full election. Nothing is cached, so the first plan is as fast as later ones.
  */
 
-import {
-  createL2ElectionPenaltyFunction,
-  type EligibilityInput,
-  getIneligibleReason,
-  LAST_RESORT_PENALTIES,
-} from './eligibility.ts'
+import { type EligibilityInput, getIneligibleReason } from './eligibility.ts'
+import { computeL2Penalty } from './l2-candidates.ts'
 import { createOutranksPredicate } from './l2-election.ts'
 import { MAX_SPEAKERS_FOR_FULL_ELECTION, sampleMatchingNodes } from './plan-node-dependencies.ts'
+import { CONTROL_PLANE_PENALTY } from './ranking.ts'
 
 /**
  * Returns a node that definitely outranks `node` in the Layer 2 election for `ip`, or null if only the full election
@@ -23,9 +20,7 @@ export function findHigherRankedNode(node: string, input: EligibilityInput & Rea
   const { speakers, drained, legacySpeakers, failback } = clusterState
   if ((serving ?? speakers).size <= MAX_SPEAKERS_FOR_FULL_ELECTION) return null
 
-  const withoutHealthCheck = { ...input, healthCheck: null }
-  const getPenalty = createL2ElectionPenaltyFunction(input)
-  const localPenalty = getIneligibleReason(node, withoutHealthCheck) === null ? getPenalty(node) : Infinity
+  const localPenalty = getIneligibleReason(node, input) === null ? computeL2Penalty(node, input) : Infinity
   const winsByScoreAndHash = createOutranksPredicate(node, { ads, ip })
   const isLocalDrained = drained?.has(node) ?? false
   const localFailback = failback?.get(node)
@@ -36,8 +31,8 @@ export function findHigherRankedNode(node: string, input: EligibilityInput & Rea
     // The lower penalty wins. However, a drained node may hand over to a control-plane node with the exclude label. A
     // drained node therefore wins for certain only if it would still have the lower penalty after adding the penalty
     // for that label.
-    const otherPenalty = getPenalty(other)
-    const margin = drained?.has(other) ? LAST_RESORT_PENALTIES.controlPlane : 0
+    const otherPenalty = computeL2Penalty(other, input)
+    const margin = drained?.has(other) ? CONTROL_PLANE_PENALTY : 0
     if (otherPenalty !== localPenalty) return otherPenalty + margin < localPenalty
 
     // Whether a drained node, or a node without drain support, announces depends on third nodes.
@@ -51,6 +46,6 @@ export function findHigherRankedNode(node: string, input: EligibilityInput & Rea
   }
 
   const isEligibleAndHigher = (other: string) =>
-    other !== node && ranksHigher(other) && getIneligibleReason(other, withoutHealthCheck) === null
+    other !== node && ranksHigher(other) && getIneligibleReason(other, input) === null
   return sampleMatchingNodes(serving ?? speakers, { seed: ip, count: 1 }, isEligibleAndHigher)[0] ?? null
 }

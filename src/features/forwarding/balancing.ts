@@ -5,13 +5,9 @@ import type { Endpoint } from '../../model/service/endpoint-slice.ts'
 import { hasTcpPort, type SpeakerCachedService } from '../../model/service/service.ts'
 import { allowsDifferentBackends } from '../../model/service/service-annotations.ts'
 import { planBgp } from '../../plan/bgp.ts'
-import {
-  buildEligibilityInput,
-  findL2Candidates,
-  findServiceAdvertisements,
-  resolveAssignedAddresses,
-} from '../../plan/eligibility.ts'
+import { buildEligibilityInput, findServiceAdvertisements, resolveAssignedAddresses } from '../../plan/eligibility.ts'
 import { findSharedElection } from '../../plan/l2.ts'
+import { findL2Candidates } from '../../plan/l2-candidates.ts'
 import type { ClusterState } from '../../plan/planner-input.ts'
 
 /** Time until a node with a new endpoint is searched for flows. That node has written its buckets by then. */
