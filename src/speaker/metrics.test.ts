@@ -76,7 +76,7 @@ test('the memberlist metrics count live and missing speakers, and report a BFD-o
   const states = { iris1: 'alive', iris2: 'suspect', iris3: 'dead', iris4: 'left' } as const
   const members = Object.entries(states).map(([name, state]) => ({ ...member, name, state }))
   const metrics = new MetricRegistry()
-  registerMemberlistMetrics(metrics, 'iris1', { members: () => members, listMissing: () => ['192.0.2.3'] })
+  registerMemberlistMetrics(metrics, 'iris1', { members: () => members, session: { listMissing: () => ['192.0.2.3'] } })
   assert.match(await metrics.render(), /^metallb_speaker_memberlist_members\{node="iris1"\} 2$/m)
   assert.match(await metrics.render(), /^metallb_speaker_memberlist_missing_members\{node="iris1"\} 1$/m)
   Object.assign(members[1] ?? {}, { reachableVia: { way: 'bfd' } })

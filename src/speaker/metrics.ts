@@ -32,7 +32,7 @@ export function registerSpeakerMetrics(metrics: MetricRegistry, view: SpeakerSta
 export function registerMemberlistMetrics(
   metrics: MetricRegistry,
   node: string,
-  speakerList: Pick<SpeakerList, 'members' | 'listMissing'>,
+  speakerList: Pick<SpeakerList, 'members'> & Readonly<{ session: Pick<SpeakerList['session'], 'listMissing'> }>,
 ): void {
   // A member that is reachable only over BFD keeps its addresses but exchanges no gossip, so it is reported as missing.
   const listLiveMembers = () => speakerList.members().filter(isLiveMember)
@@ -52,7 +52,7 @@ export function registerMemberlistMetrics(
       'Expected speakers that are missing from the memberlist as seen from this node.',
       ['node'],
     )
-    .setCollector(() => [[{ node }, speakerList.listMissing().length + countBfdOnlyMembers()]])
+    .setCollector(() => [[{ node }, speakerList.session.listMissing().length + countBfdOnlyMembers()]])
 }
 
 /** Registers `metallb_nftables_agent_up`. `getError` returns why the agent cannot write its rules, or null. */

@@ -26,12 +26,8 @@ import { createLog } from '../../src/lib/log.ts'
 import type { DatagramSocket } from '../../src/net/socket-interfaces.ts'
 import { startBfdFastPath } from '../../src/os/bfd-fast-path.ts'
 import { createLinuxSocketFactory } from '../../src/os/memberlist-sockets.ts'
+import { decodeSpeakerMetadata, encodeSpeakerMetadata, type SpeakerMetadata } from '../../src/plan/members/node-meta.ts'
 import { selectBfdMeshPeers } from '../../src/speaker/membership/bfd-mesh-peer-selection.ts'
-import {
-  decodeSpeakerMetadata,
-  encodeSpeakerMetadata,
-  type SpeakerMetadata,
-} from '../../src/speaker/membership/node-meta.ts'
 
 export type MemberNode = Readonly<{ name: string; address: string }>
 export type SimulatedMemberlistOptions = Readonly<{

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-import type { SpeakerMetadata } from '../../src/speaker/membership/node-meta.ts'
+import type { SpeakerMetadata } from '../../src/plan/members/node-meta.ts'
 
 /** Memberlist metadata of a typical speaker, without a BFD mesh port. */
 export const DEFAULT_SPEAKER_METADATA: SpeakerMetadata = {

@@ -103,7 +103,7 @@ function listRegisteredMetrics(daemon: DaemonName | 'control-plane-speaker'): st
     new CheckpointHealth().registerMetrics(metrics)
     registerL2ProbeMetrics(metrics, { report: failIfCalled })
     registerDataPathMetrics(metrics, failIfCalled)
-    registerMemberlistMetrics(metrics, '', { members: failIfCalled, listMissing: failIfCalled })
+    registerMemberlistMetrics(metrics, '', { members: failIfCalled, session: { listMissing: failIfCalled } })
     const peers = {
       node: '',
       peers: failIfCalled,

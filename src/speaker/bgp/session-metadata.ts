@@ -2,7 +2,7 @@
 import type { BgpPeerStatus } from '../../bgp/peer-config.ts'
 import { getBgpPeerNameOfSession } from '../../bgp/peer-rename-tracker.ts'
 import { computeSessionId } from '../../plan/last-routes.ts'
-import { MAX_LIVE_BGP_SESSIONS, type SpeakerMetadata } from '../membership/node-meta.ts'
+import { MAX_LIVE_BGP_SESSIONS, type SpeakerMetadata } from '../../plan/members/node-meta.ts'
 
 /**
  * Returns what a speaker publishes about its BGP sessions, so that other nodes know which of their routes it replaces.

@@ -7,7 +7,7 @@ import {
   type SortedMap,
 } from '../../lib/sorted-map.ts'
 import type { HealthCheckKey } from '../../plan/health-check.ts'
-import { toHealthCheckId } from '../membership/health-check-codec.ts'
+import { toHealthCheckId } from '../../plan/members/health-check-codec.ts'
 
 /** Records which Services request which health checks, and orders the checks fairly across namespaces. */
 export class HealthCheckNamespaceQuota {

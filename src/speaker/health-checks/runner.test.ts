@@ -5,8 +5,8 @@ import { test } from 'node:test'
 import { SimClock } from '../../../test/framework/fake/clock.ts'
 import { createLog } from '../../lib/log.ts'
 import { formatHealthCheckKey, type HealthCheckKey, type NodeHealthCheck } from '../../plan/health-check.ts'
+import type { HealthCheckResults } from '../../plan/members/health-check-codec.ts'
 import type { PlannedService } from '../announce-decision-observer.ts'
-import type { HealthCheckResults } from '../membership/health-check-codec.ts'
 import { HealthCheckRunner } from './runner.ts'
 
 const CHECK: NodeHealthCheck = { port: 8080, path: '/' }

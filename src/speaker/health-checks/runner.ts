@@ -13,14 +13,14 @@ import type { Clock, Timer } from '../../lib/clock.ts'
 import type { EventWrite } from '../../lib/kube-object.ts'
 import type { Log } from '../../lib/log.ts'
 import { formatHealthCheckKey, type HealthCheckKey, parseHealthCheckKey } from '../../plan/health-check.ts'
-import type { PlannedService } from '../announce-decision-observer.ts'
-import type { HealthCheckAggregator } from '../membership/health-check-aggregator.ts'
+import type { HealthCheckAggregator } from '../../plan/members/health-check-aggregator.ts'
 import {
   type HealthCheckResult,
   type HealthCheckResults,
   selectHealthChecksThatFit,
-} from '../membership/health-check-codec.ts'
-import { MAX_HEALTH_CHECK_METADATA_BYTES } from '../membership/node-meta.ts'
+} from '../../plan/members/health-check-codec.ts'
+import { MAX_HEALTH_CHECK_METADATA_BYTES } from '../../plan/members/node-meta.ts'
+import type { PlannedService } from '../announce-decision-observer.ts'
 import { HealthCheckNamespaceQuota } from './namespace-quota.ts'
 
 export type HealthCheckRunnerOptions = Readonly<{

@@ -14,7 +14,7 @@ export type HealthCheckSetup = Readonly<{
 
 /** Creates the per-Service health checks of this node, and publishes their results in its memberlist metadata. */
 export function createHealthChecks(
-  speakerList: Pick<SpeakerList, 'updateMetadata' | 'predecessor'>,
+  speakerList: Pick<SpeakerList, 'updateMetadata' | 'session'>,
   options: Omit<HealthCheckRunnerOptions, 'publishResults' | 'recordEvent' | 'reportFindings'>,
 ): HealthCheckSetup {
   let recordEvent = ({ object, reason, message }: EventWrite) =>
@@ -24,7 +24,7 @@ export function createHealthChecks(
   const checks = new HealthCheckRunner({
     ...options,
     publishResults: (states) => speakerList.updateMetadata({ healthChecks: states }),
-    getInherited: () => speakerList.predecessor?.healthChecks,
+    getInherited: () => speakerList.session.predecessor?.healthChecks,
     recordEvent: (event) => recordEvent(event),
     reportFindings: (findings) => reportFindings?.(findings),
   })

@@ -3,8 +3,8 @@
 import type { MemberView } from '../../gossip/memberlist.ts'
 import type { Clock } from '../../lib/clock.ts'
 import type { Log } from '../../lib/log.ts'
+import { decodeSpeakerMetadata } from '../../plan/members/node-meta.ts'
 import type { SpeakerLossReason } from './bfd-failure-detector.ts'
-import { decodeSpeakerMetadata } from './node-meta.ts'
 
 const REFUTATION_LOG_INTERVAL_MS = 60_000
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Joining the memberlist as a pure state machine. speaker-list.ts supplies the events and runs the effects.
+ * Joining the memberlist as a pure state machine. gossip-session.ts supplies the events and runs the effects.
  *
  *     joining ─────── joinCompleted ──────► joined
  *      │   ▲                                 │   ▲

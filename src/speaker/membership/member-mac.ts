@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Recognizes the MAC addresses of the members' nodes. */
 import type { MemberView } from '../../gossip/memberlist.ts'
-import { decodeSpeakerMetadata } from './node-meta.ts'
+import { decodeSpeakerMetadata } from '../../plan/members/node-meta.ts'
 
 /**
  * Returns whether a MAC address belongs to a member's node. MetalLB's speakers publish no MAC addresses, so `lookUpMac`

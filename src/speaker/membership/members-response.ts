@@ -5,10 +5,10 @@
  */
 
 import type { BfdState } from '../../bfd/codec.ts'
+import { decodeSpeakerMetadata } from '../../plan/members/node-meta.ts'
 import type { SpeakerStateView } from '../read-only-state-view.ts'
 import { formatMemberlistSettings, type MemberlistConfig } from './config.ts'
 import type { MemberRow, MembersResponse } from './memberlist-debug.ts'
-import { decodeSpeakerMetadata } from './node-meta.ts'
 import type { SpeakerList } from './speaker-list.ts'
 
 /**

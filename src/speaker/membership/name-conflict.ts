@@ -10,7 +10,7 @@ import { runInBackground } from '../../lib/background-task.ts'
 import type { Clock } from '../../lib/clock.ts'
 import type { Log } from '../../lib/log.ts'
 import type { SocketAddress } from '../../net/socket-interfaces.ts'
-import { decodeSpeakerMetadata } from './node-meta.ts'
+import { decodeSpeakerMetadata } from '../../plan/members/node-meta.ts'
 
 /** A speaker that claims this node's name in the memberlist. */
 export type NodeNameHolder = Readonly<{ address: string; incarnation: number; announces: boolean }>

@@ -9,8 +9,8 @@ import type { MeshPeer } from '../../bfd/mesh-sessions.ts'
 import type { MemberView } from '../../gossip/memberlist.ts'
 import { setEvictingOldest } from '../../lib/bounded-map.ts'
 import type { SocketAddress } from '../../net/socket-interfaces.ts'
+import { decodeSpeakerMetadata } from '../../plan/members/node-meta.ts'
 import { selectBfdMeshPeers } from './bfd-mesh-peer-selection.ts'
-import { decodeSpeakerMetadata } from './node-meta.ts'
 
 /** A lost member's memberlist address, its BFD endpoint, and the time at which it was declared dead. */
 type LostMember = SocketAddress & Readonly<{ meshPeer: MeshPeer; sinceMs: number }>

@@ -3,8 +3,8 @@
 import type { Finding } from '../../findings/finding.ts'
 import { filterExcludedLinks } from '../../l2/interface-filter.ts'
 import { hasStrictRpFilter, readDefaultRouteInterface } from '../../os/procfs.ts'
+import { decodeSpeakerMetadata } from '../../plan/members/node-meta.ts'
 import type { SpeakerComponents } from '../feature.ts'
-import { decodeSpeakerMetadata } from '../membership/node-meta.ts'
 import { listRequiredInterfaces, listUnusableInterfaces } from '../standing/unusable-interfaces.ts'
 import { type NodeCheckInput, type OtherSpeakerConnectivity, runNodeChecks } from './checks.ts'
 
@@ -65,7 +65,7 @@ function buildMemberlistInput({
     port,
     bfdPort: config.bfd?.port ?? 0,
     peerSpeakers,
-    unreachable: speakerList.listMissing(),
-    hasKeyMismatch: speakerList.hasKeyMismatch,
+    unreachable: speakerList.session.listMissing(),
+    hasKeyMismatch: speakerList.session.hasKeyMismatch,
   }
 }

@@ -10,7 +10,7 @@ import { doesPoolOverlapNetwork } from '../../model/pool/pool.ts'
 import { parseIp } from '../../net/ip.ts'
 import { type Link, listAttachedNetworks } from '../../net/links.ts'
 import { type Cidr, isIpInCidrPrefix } from '../../net/prefix.ts'
-import type { MembershipView } from '../membership/member-view.ts'
+import type { MembershipView } from '../../plan/members/member-view.ts'
 
 export type LocalNetworksInput = Readonly<{
   node: string

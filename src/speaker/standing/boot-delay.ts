@@ -32,7 +32,7 @@ export function isSameBoot(aMs: number, bMs: number): boolean {
 export type BootDelayOptions = BootRecord &
   Readonly<{
     node: string
-    speakerList: Pick<SpeakerList, 'formerMetadata' | 'reannouncer' | 'updateMetadata' | 'view'>
+    speakerList: Pick<SpeakerList, 'session' | 'reannouncer' | 'updateMetadata' | 'view'>
     silentLink: Pick<SilentLinkDetector, 'hasStartedApart'>
     clock: Clock
     log: Log
@@ -78,7 +78,7 @@ export class BootDelay {
    */
   endIfAlreadyWaited(): void {
     const { speakerList, bootTimeMs } = this.#options
-    const waitedBootTimeMs = speakerList.formerMetadata?.waitedBootTimeMs
+    const waitedBootTimeMs = speakerList.session.formerMetadata?.waitedBootTimeMs
     if (waitedBootTimeMs && isSameBoot(waitedBootTimeMs, bootTimeMs)) this.#end()
   }
 

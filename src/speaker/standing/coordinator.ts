@@ -6,10 +6,10 @@ import type { Timer } from '../../lib/clock.ts'
 import type { EventWrite } from '../../lib/kube-object.ts'
 import type { ConfigModel } from '../../model/config/config-model.ts'
 import { isNodeDrained, type Node } from '../../model/node/node.ts'
+import type { MembershipView } from '../../plan/members/member-view.ts'
 import type { PlannedService } from '../announce-decision-observer.ts'
 import type { HealthCheckSetup } from '../health-checks/setup.ts'
 import type { MemberlistConfig } from '../membership/config.ts'
-import type { MembershipView } from '../membership/member-view.ts'
 import type { MemberlistLink } from '../membership/memberlist-link.ts'
 import type { SpeakerMembership } from '../membership/membership.ts'
 import type { NodeCache } from '../membership/node-cache.ts'
@@ -145,7 +145,7 @@ export class MembershipCoordinator implements SpeakerMembership {
       this.failback?.handleFailbackRequest(localNode.failbackRequest)
     }
 
-    if (haveNodesChanged) this.speakerList.joinMissing()
+    if (haveNodesChanged) this.speakerList.session.joinMissing()
 
     // A node on the other side of a partition may have claimed this node's addresses and then died, which only
     // Kubernetes notices.
@@ -173,7 +173,7 @@ export class MembershipCoordinator implements SpeakerMembership {
   }
 
   resync(pausedMs: number): Promise<void> {
-    return this.failback?.resync(pausedMs) ?? this.speakerList.resync()
+    return this.failback?.resync(pausedMs) ?? this.speakerList.session.resync()
   }
 
   leave(serviceCount: number): Promise<void> {

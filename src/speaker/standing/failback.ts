@@ -8,8 +8,8 @@
 
 import { createFinding, type Finding } from '../../findings/finding.ts'
 import type { Clock, Timer } from '../../lib/clock.ts'
+import { decodeSpeakerMetadata } from '../../plan/members/node-meta.ts'
 import type { PlannedService } from '../announce-decision-observer.ts'
-import { decodeSpeakerMetadata } from '../membership/node-meta.ts'
 import type { SpeakerList } from '../membership/speaker-list.ts'
 import { advanceHoldDown, type HoldDownEvent, INITIAL_HOLD_DOWN_STATE } from './failback-fsm.ts'
 
@@ -44,8 +44,8 @@ export class FailbackController {
 
     speakerList.updateMetadata({ failback: this.#state.published })
     speakerList.onChange(() => {
-      const { predecessor, isLastLossRemote } = speakerList
-      this.#dispatch({ type: 'membersChanged', inherited: predecessor?.failback, isLastLossRemote })
+      const { session, isLastLossRemote } = speakerList
+      this.#dispatch({ type: 'membersChanged', inherited: session.predecessor?.failback, isLastLossRemote })
     })
   }
 
@@ -71,10 +71,10 @@ export class FailbackController {
 
     this.#pendingResyncs++
     try {
-      await this.#speakerList.resync()
+      await this.#speakerList.session.resync()
       // The peers may have declared this node dead during the pause, and their `dead` message may still be unread after
       // the resync. The message must be processed while `#pendingResyncs` is above zero (see `onRefuted`).
-      await this.#speakerList.drainBacklog()
+      await this.#speakerList.session.drainBacklog()
     } finally {
       this.#pendingResyncs--
     }

@@ -11,7 +11,7 @@ import { doesPoolOverlapNetwork, type Pool } from '../../model/pool/pool.ts'
 import { type Link, listAttachedNetworks } from '../../net/links.ts'
 import { getNeighborProtocol } from '../../net/neighbor-fast-path.ts'
 import type { Cidr } from '../../net/prefix.ts'
-import type { SpeakerMetadata } from '../membership/node-meta.ts'
+import type { SpeakerMetadata } from '../../plan/members/node-meta.ts'
 
 /** The interface names that L2Advertisements list, and the pools that they announce. */
 export type L2AdvertisementScope = Readonly<{ interfaceNames: ReadonlySet<string>; pools: readonly Pool[] }>

@@ -14,7 +14,7 @@ import type { Pool } from '../../model/pool/pool.ts'
 import type { LinkMonitor } from '../../net/links.ts'
 import { listPoolLinks } from '../../plan/l2-usable-interfaces.ts'
 import { deriveLastResortState } from '../../plan/last-resort.ts'
-import { decodeSpeakerMetadata } from '../membership/node-meta.ts'
+import { decodeSpeakerMetadata } from '../../plan/members/node-meta.ts'
 import type { SpeakerList } from '../membership/speaker-list.ts'
 
 export type LastResortTrackerOptions = Readonly<{

@@ -73,7 +73,7 @@ export class RejoinHold {
 
     // A peer that has been suspect since the outage may be declared dead at any moment, so it is not found yet.
     const hasSuspectPeer = speakerList.listLivePeers().some(({ state }) => state === 'suspect')
-    if (hasCaughtUp && !hasSuspectPeer && speakerList.listMissing().length === 0) this.end()
+    if (hasCaughtUp && !hasSuspectPeer && speakerList.session.listMissing().length === 0) this.end()
   }
 
   end(): void {
@@ -89,10 +89,10 @@ export class RejoinHold {
 
   async #catchUp(): Promise<void> {
     const { speakerList, refreshObjects, clock } = this.#options
-    speakerList.joinMissing()
+    speakerList.session.joinMissing()
 
     this.#pendingCatchUps++
-    await Promise.all([speakerList.resync(), awaitWithTimeout(clock, REFRESH_TIMEOUT_MS, refreshObjects())])
+    await Promise.all([speakerList.session.resync(), awaitWithTimeout(clock, REFRESH_TIMEOUT_MS, refreshObjects())])
     this.#pendingCatchUps--
 
     // This leads to `onAllPlanned`, even if this node has missed nothing.

@@ -2,7 +2,7 @@
 /**
  * Tests that speakers of the released and of the current version elect the same nodes, as they must during a rolling
  * upgrade or rollback. If a change to the election fails this test, add it to `ELECTION_FEATURES` in
- * src/speaker/membership/member-view.ts, so that it applies only once all speakers have it.
+ * src/plan/members/member-view.ts, so that it applies only once all speakers have it.
  */
 import '../../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'

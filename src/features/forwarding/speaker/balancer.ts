@@ -4,9 +4,9 @@ import type { Clock, Timer } from '../../../lib/clock.ts'
 import { getTenantOfKey, TenantQuota } from '../../../lib/tenant-fair-share.ts'
 import { type IpFamily, isSameIp } from '../../../net/ip.ts'
 import type { BucketTargets } from '../../../nftables-agent/agent-protocol.ts'
+import type { ForwardingMetadata } from '../../../plan/members/forwarding-metadata.ts'
 import type { OnLinkNode, OnLinkNodeSet } from '../../../plan/on-link-nodes.ts'
 import type { ClusterState } from '../../../plan/planner-input.ts'
-import type { ForwardingMetadata } from '../../../speaker/membership/forwarding-metadata.ts'
 import type { CachedService } from '../../../speaker/service-cache.ts'
 import {
   type BalancingObstacle,

@@ -9,7 +9,7 @@ import {
 import { UPLINK } from '../../../../test/framework/builders/speaker/connection-forwarding-fixture.ts'
 import { formatIp, type Ip, parseIp } from '../../../net/ip.ts'
 import type { Link } from '../../../net/links.ts'
-import { decodeForwardingMetadata, encodeForwardingMetadata } from '../../../speaker/membership/forwarding-metadata.ts'
+import { decodeForwardingMetadata, encodeForwardingMetadata } from '../../../plan/members/forwarding-metadata.ts'
 import { buildLocalForwardingMetadata, chooseForwardingTargets } from './forwarding-targets.ts'
 import { findIngressLinks } from './ingress-links.ts'
 

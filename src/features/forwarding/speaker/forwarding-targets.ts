@@ -15,7 +15,7 @@ import { ADDRESS_BITS, type Ip, type IpFamily, isSameIp, parseIp } from '../../.
 import { type Link, listAttachedNetworks } from '../../../net/links.ts'
 import { findOnLinkInterface } from '../../../net/on-link.ts'
 import { isIpInCidrPrefix } from '../../../net/prefix.ts'
-import type { ForwardingMetadata } from '../../../speaker/membership/forwarding-metadata.ts'
+import type { ForwardingMetadata } from '../../../plan/members/forwarding-metadata.ts'
 import type { OnLinkNode } from './link-checks.ts'
 
 /**

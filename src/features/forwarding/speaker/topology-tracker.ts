@@ -8,7 +8,7 @@ import { filterExcludedLinks, type InterfaceNamePattern } from '../../../l2/inte
 import type { Node } from '../../../model/node/node.ts'
 import type { Link } from '../../../net/links.ts'
 import { findOnLinkInterface } from '../../../net/on-link.ts'
-import type { ForwardingMetadata } from '../../../speaker/membership/forwarding-metadata.ts'
+import type { ForwardingMetadata } from '../../../plan/members/forwarding-metadata.ts'
 import { buildLocalForwardingMetadata } from './forwarding-targets.ts'
 
 export type ForwardingTopologyTrackerOptions = Readonly<{

@@ -7,8 +7,8 @@
 import { awaitWithTimeout, type Clock } from '../../../lib/clock.ts'
 import { formatIp, type Ip } from '../../../net/ip.ts'
 import type { Link } from '../../../net/links.ts'
+import type { MembershipView } from '../../../plan/members/member-view.ts'
 import type { ProbeReplySenderIdentifier } from '../../../speaker/address-probe/reply-sender-identifier.ts'
-import type { MembershipView } from '../../../speaker/membership/member-view.ts'
 import type { SpeakerStateView } from '../../../speaker/read-only-state-view.ts'
 import type { OnDemandL2ProbeResult } from '../on-demand-result.ts'
 

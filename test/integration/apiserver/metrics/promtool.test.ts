@@ -38,7 +38,7 @@ async function renderAllMetrics(): Promise<string> {
     allocations: new AllocationCounters(systemClock),
   })
   registerWebhookMetrics(metrics, { expiresAtMs: () => 1_800_000_000_000 })
-  registerMemberlistMetrics(metrics, 'node-1', { members: () => [], listMissing: () => [] })
+  registerMemberlistMetrics(metrics, 'node-1', { members: () => [], session: { listMissing: () => [] } })
   registerSpeakerMetrics(metrics, {
     node: 'node-1',
     configuration,

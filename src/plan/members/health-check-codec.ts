@@ -6,7 +6,7 @@
  * as one value, in ascending ID order: 2 · (difference from the previous ID), plus 1 if the check fails. Values are
  * varints with 7 bits per byte, least significant first; the top bit indicates that more bytes follow.
  */
-import { formatHealthCheckKey, type HealthCheckKey, parseHealthCheckKey } from '../../plan/health-check.ts'
+import { formatHealthCheckKey, type HealthCheckKey, parseHealthCheckKey } from '../health-check.ts'
 
 /**
  * Result of a health check on one node. `pending` means that there is no result yet. It is never encoded: any check

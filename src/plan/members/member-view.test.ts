@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { buildMembershipView } from '../../../test/framework/builders/speaker/membership-view-fixture.ts'
-import type { HealthCheckKey } from '../../plan/health-check.ts'
+import type { HealthCheckKey } from '../health-check.ts'
 import { HealthCheckAggregator } from './health-check-aggregator.ts'
 import type { HealthCheckResult } from './health-check-codec.ts'
 import { type LiveMember } from './member-view.ts'

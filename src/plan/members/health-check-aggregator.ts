@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-import type { HealthCheckKey } from '../../plan/health-check.ts'
+import type { HealthCheckKey } from '../health-check.ts'
 import type { HealthCheckResults } from './health-check-codec.ts'
 
 /** The members that pass a health check and the members that fail it. */

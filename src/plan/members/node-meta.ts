@@ -40,7 +40,7 @@ import { ADDRESS_BITS } from '../../net/ip.ts'
 import { decodeIpFromBytes, encodeIpToBytes } from '../../net/ip-bytes.ts'
 import { decodeHex, encodeHex, formatMac, parseMac } from '../../net/mac-and-hex.ts'
 import { type Cidr, maskIp } from '../../net/prefix.ts'
-import type { FailbackState, LastResortState } from '../../plan/planner-input.ts'
+import type { FailbackState, LastResortState } from '../planner-input.ts'
 import {
   decodeForwardingMetadata,
   encodeForwardingMetadata,

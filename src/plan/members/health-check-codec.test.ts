@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as fc from 'fast-check'
 import { decodeHex, encodeHex } from '../../net/mac-and-hex.ts'
-import { formatHealthCheckKey, type HealthCheckKey } from '../../plan/health-check.ts'
+import { formatHealthCheckKey, type HealthCheckKey } from '../health-check.ts'
 import {
   decodeHealthCheckResults,
   encodeHealthCheckResults,

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { HealthCheckKey } from '../../plan/health-check.ts'
+import type { HealthCheckKey } from '../health-check.ts'
 import { HealthCheckAggregator } from './health-check-aggregator.ts'
 import type { HealthCheckResult, HealthCheckResults } from './health-check-codec.ts'
 

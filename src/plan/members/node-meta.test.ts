@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import * as fc from 'fast-check'
 import { decodeHex, encodeHex } from '../../net/mac-and-hex.ts'
 import { parseCidr } from '../../net/prefix.ts'
-import { formatHealthCheckKey } from '../../plan/health-check.ts'
+import { formatHealthCheckKey } from '../health-check.ts'
 import type { HealthCheckResults } from './health-check-codec.ts'
 import { decodeSpeakerMetadata, encodeSpeakerMetadata, MAX_METADATA_BYTES, type SpeakerMetadata } from './node-meta.ts'
 

@@ -4,8 +4,8 @@
  * health checks fail.
  */
 
-import { NodeSubnetIndex } from '../../plan/node-subnet-index.ts'
-import type { ClusterState, FailbackState, LastResortState } from '../../plan/planner-input.ts'
+import { NodeSubnetIndex } from '../node-subnet-index.ts'
+import type { ClusterState } from '../planner-input.ts'
 import type { HealthCheckAggregator } from './health-check-aggregator.ts'
 import type { SpeakerMetadata } from './node-meta.ts'
 
@@ -44,85 +44,23 @@ export type MembershipView = Required<
     fingerprints: ReadonlyMap<string, string>
   }>
 
-/**
- * Indexes the metadata of the live members, including this node. Updating one member does not iterate over the others.
- */
+/** Keeps the metadata of the live members, including this node, and derives the planner's view from it. */
 export class LiveMemberMetadataIndex {
-  /** Metadata of the members that are announcing, by field. */
-  readonly #announcing = {
-    fingerprints: new Map<string, string>(),
-    interfaces: new Map<string, Pick<ReadonlySet<string>, 'has'>>(),
-    noCarrierInterfaces: new Map<string, ReadonlySet<string>>(),
-    unusable: new Map<string, NonNullable<SpeakerMetadata['unusable']>>(),
-    healthChecks: new Map<string, SpeakerMetadata['healthChecks']>(),
-    failback: new Map<string, FailbackState>(),
-    lastResort: new Map<string, LastResortState>(),
-    bootDelayEndsMs: new Map<string, number>(),
-    legacySpeakers: new Set<string>(),
-    l2Disabled: new Set<string>(),
-    drained: new Set<string>(),
-    noBgpSession: new Set<string>(),
-    liveBgpSessions: new Map<string, ReadonlySet<number>>(),
-    starting: new Set<string>(),
-  }
+  readonly #members = new Map<string, LiveMember & Readonly<{ fingerprint: string }>>()
   readonly #networks = new NodeSubnetIndex(new Map())
-  /**
-   * The members that do not have each election feature. All speakers must elect the same node, so a feature applies
-   * only while every member has it. Starting speakers are included, because they reply to ARP/NDP before they publish
-   * that they announce.
-   */
-  readonly #withoutFeature = {
-    failback: new Set<string>(),
-    prefersReady: new Set<string>(),
-    electsPerAddress: new Set<string>(),
-  }
 
-  /**
-   * Adds a member or updates its metadata. A member with null metadata is a legacy speaker, such as MetalLB's. It has
-   * no election feature, and always counts as announcing.
-   */
-  set({ name, metadata, isStarting }: LiveMember): void {
+  /** Adds a member or updates its metadata. */
+  set(member: LiveMember): void {
+    const { name, metadata } = member
     this.delete(name)
-    for (const feature of ELECTION_FEATURES) {
-      if (!metadata?.[feature]) this.#withoutFeature[feature].add(name)
-    }
 
-    // A starting peer is left out of the view. This node is included while it starts, and passes `isStarting` instead.
-    if (metadata?.announces === false) return
-
-    const announcing = this.#announcing
-    announcing.fingerprints.set(name, metadata ? computeFingerprint(metadata) : '')
-    if (isStarting) announcing.starting.add(name)
-    if (!metadata) {
-      announcing.legacySpeakers.add(name)
-      return
-    }
-
-    const { missingInterfaces, noCarrierInterfaces, networks, healthChecks, failback } = metadata
-    if (missingInterfaces.size > 0) announcing.interfaces.set(name, createInterfaceFilter(missingInterfaces))
-    if (noCarrierInterfaces.size > 0) announcing.noCarrierInterfaces.set(name, noCarrierInterfaces)
-    if (metadata.unusable) announcing.unusable.set(name, metadata.unusable)
-    this.#networks.set(name, networks)
-
-    if (healthChecks.size > 0) announcing.healthChecks.set(name, healthChecks)
-    if (failback) announcing.failback.set(name, failback)
-    if (metadata.bootDelayEndMs) announcing.bootDelayEndsMs.set(name, metadata.bootDelayEndMs)
-
-    if (metadata.lastResort) {
-      const isAgentMissing = metadata.forwarding?.isAgentMissing
-      const lastResort = isAgentMissing ? { ...metadata.lastResort, isAgentMissing } : metadata.lastResort
-      announcing.lastResort.set(name, lastResort)
-    }
-
-    if (metadata.l2Disabled) announcing.l2Disabled.add(name)
-    if (metadata.drained) announcing.drained.add(name)
-    if (metadata.noBgpSession) announcing.noBgpSession.add(name)
-    if (metadata.liveBgpSessions) announcing.liveBgpSessions.set(name, metadata.liveBgpSessions)
+    this.#members.set(name, { ...member, fingerprint: metadata ? computeFingerprint(metadata) : '' })
+    if (metadata?.announces) this.#networks.set(name, metadata.networks)
   }
 
   /** Removes a member that is dead or has left. */
   delete(name: string): void {
-    for (const names of [...Object.values(this.#announcing), ...Object.values(this.#withoutFeature)]) names.delete(name)
+    this.#members.delete(name)
     this.#networks.delete(name)
   }
 
@@ -131,13 +69,32 @@ export class LiveMemberMetadataIndex {
    * results to `healthResults`.
    */
   buildView(healthResults: HealthCheckAggregator): MembershipView {
-    const announcing = this.#announcing
-    const drained = new Set(announcing.drained)
-    const noBgpSession = new Set(announcing.noBgpSession)
-    const fingerprints = new Map(announcing.fingerprints)
+    const all = [...this.#members.values()]
+    // A starting peer is left out of the view. This node is included while it starts, and passes `isStarting` instead.
+    const announcing = all.filter(({ metadata }) => metadata?.announces !== false)
 
-    const [startingMember = null] = announcing.starting
-    healthResults.update(announcing.healthChecks, startingMember)
+    const collect = <T>(read: (metadata: SpeakerMetadata) => T | false | undefined) => {
+      const values = new Map<string, T>()
+      for (const { name, metadata } of announcing) {
+        const value = metadata && read(metadata)
+        if (value) values.set(name, value)
+      }
+      return values
+    }
+    const listWith = (flag: keyof SpeakerMetadata) => new Set(collect((metadata) => metadata[flag]).keys())
+
+    // All speakers must elect the same node, so a feature of the election applies only while every member has it.
+    // Starting speakers count too, because they reply to ARP/NDP before they publish that they announce.
+    const doAllHave = (feature: keyof SpeakerMetadata) => all.every(({ metadata }) => metadata?.[feature])
+
+    const drained = listWith('drained')
+    const noBgpSession = listWith('noBgpSession')
+    const legacySpeakers = new Set(all.flatMap(({ name, metadata }) => (metadata ? [] : name)))
+    const fingerprints = new Map(announcing.map(({ name, fingerprint }) => [name, fingerprint]))
+
+    const startingMember = announcing.find(({ isStarting }) => isStarting)?.name ?? null
+    const resultsByMember = collect(({ healthChecks }) => healthChecks.size > 0 && healthChecks)
+    healthResults.update(resultsByMember, startingMember)
 
     // A changed fingerprint can replan every Service, and BGP sessions may flap. BGP session state is therefore part of
     // the fingerprints only while a node is drained. At other times, the dependency index reports the Services
@@ -146,33 +103,30 @@ export class LiveMemberMetadataIndex {
       for (const name of noBgpSession) fingerprints.set(name, `${fingerprints.get(name)} noBgpSession`)
     }
 
-    const doAllSupportFailback = this.#withoutFeature.failback.size === 0
-    const doAllPreferReady = this.#withoutFeature.prefersReady.size === 0
-
     return {
       speakers: new Set([...fingerprints.keys()].toSorted()),
-      interfaces: new Map(announcing.interfaces),
-      noCarrier: new Map(announcing.noCarrierInterfaces),
-      unusable: new Map(announcing.unusable),
-      lastResort: new Map(announcing.lastResort),
+      interfaces: collect(({ missingInterfaces }) => missingInterfaces.size > 0 && createFilter(missingInterfaces)),
+      noCarrier: collect(({ noCarrierInterfaces }) => noCarrierInterfaces.size > 0 && noCarrierInterfaces),
+      unusable: collect(({ unusable }) => unusable),
+      lastResort: collect(({ lastResort, forwarding }) =>
+        lastResort && forwarding?.isAgentMissing ? { ...lastResort, isAgentMissing: true } : lastResort,
+      ),
       networks: this.#networks.copy(),
-      l2Disabled: new Set(announcing.l2Disabled),
-      legacySpeakers: new Set(announcing.legacySpeakers),
-      hasLegacySpeaker: announcing.legacySpeakers.size > 0,
-      failback: doAllSupportFailback ? new Map(announcing.failback) : undefined,
-      treatsTerminatingAsReady: !doAllPreferReady,
-      hasPerServiceSpeaker: this.#withoutFeature.electsPerAddress.size > 0,
+      l2Disabled: listWith('l2Disabled'),
+      legacySpeakers,
+      hasLegacySpeaker: legacySpeakers.size > 0,
+      failback: doAllHave('failback') ? collect(({ failback }) => failback) : undefined,
+      treatsTerminatingAsReady: !doAllHave('prefersReady'),
+      hasPerServiceSpeaker: !doAllHave('electsPerAddress'),
       failingHealthChecks: healthResults,
-      bootDelays: rankByTime(announcing.bootDelayEndsMs),
+      bootDelays: rankByTime(collect(({ bootDelayEndMs }) => bootDelayEndMs)),
       drained,
       noBgpSession,
-      liveBgpSessions: new Map(announcing.liveBgpSessions),
+      liveBgpSessions: collect(({ liveBgpSessions }) => liveBgpSessions),
       fingerprints,
     }
   }
 }
-
-const ELECTION_FEATURES = ['failback', 'prefersReady', 'electsPerAddress'] as const
 
 /**
  * The difference between two membership views. `nodes` holds the speakers that joined, left or changed. `rulesChanged`
@@ -203,7 +157,7 @@ function rankByTime(timesMs: ReadonlyMap<string, number>): ReadonlyMap<string, n
   return new Map(timesMs.entries().map(([node, timeMs]) => [node, sorted.indexOf(timeMs)]))
 }
 
-function createInterfaceFilter(missingInterfaces: ReadonlySet<string>): Pick<ReadonlySet<string>, 'has'> {
+function createFilter(missingInterfaces: ReadonlySet<string>): Pick<ReadonlySet<string>, 'has'> {
   return { has: (name) => !missingInterfaces.has(name) }
 }
 
