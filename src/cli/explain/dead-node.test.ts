@@ -3,6 +3,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { buildStandingField } from '../../../test/framework/builders/diagnostics/standings.ts'
 import { buildNodeObject, NAMESPACE } from '../../../test/framework/builders/model/kube-objects.ts'
 import {
   buildLoadBalancer,
@@ -52,7 +53,7 @@ async function explainDuringOutage({ node: dead, reporters, args = [], isNotRead
     }
     api.put(CONFIGURATION_STATES, {
       metadata: { ...metadata, managedFields: [{ time: formatAgo(isReporter ? 5 : 60) }] },
-      status: isReporter ? report : {},
+      status: { ...buildStandingField(), ...(isReporter && report) },
     })
   }
 
@@ -108,5 +109,5 @@ test("explain service does not present the age of the address as the duration of
 
 test('explain service does not call a dead node a standby', async () => {
   const { text } = await explainDuringOutage({ node: 'node-2', reporters: ['node-1', 'node-5'] })
-  assert.match(text, /LAYER 2 ✗ node-2: does not answer the other speakers ✓ node-1/)
+  assert.match(text, /LAYER 2 ✗ node-2: does not answer the other speakers, so its state is not known ✓ node-1/)
 })

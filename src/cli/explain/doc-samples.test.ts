@@ -10,6 +10,7 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { INSTALLED_FACTS } from '../../../test/framework/builders/diagnostics/cluster-snapshot.ts'
 import { buildStatusSources, startController } from '../../../test/framework/builders/diagnostics/controller.ts'
+import { buildSpeakerFacts } from '../../../test/framework/builders/diagnostics/standings.ts'
 import {
   buildCoreObject,
   buildL2Advertisement,
@@ -81,10 +82,10 @@ async function runCommand(command: string): Promise<string> {
   const announced = [{ node: 'worker-2', protocol: 'layer2' } as const]
   const announcers = new Map(['shop/api', 'shop/cart'].map((name) => [name, announced]))
   const sources = await buildStatusSources(controller, announcers)
-  const speakers = new Map(['worker-1', 'worker-2'].map((name) => [name, { drainsOnCordon: false }]))
+  const speakerFacts = buildSpeakerFacts(['worker-1', 'worker-2'])
   const cluster = {
     ...INSTALLED_FACTS,
-    speakers: speakers,
+    ...speakerFacts,
     conflicts: [],
     states: [{ metadata: { name: 'speaker-worker-2' }, status: { notAnnounced: [NOT_ANNOUNCED] } }].map(
       parseConfigurationState,

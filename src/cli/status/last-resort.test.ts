@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Tests that `status` and `explain` agree with the speakers about nodes that rank last. */
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { buildStandingField } from '../../../test/framework/builders/diagnostics/standings.ts'
 import { buildNodeObject, NAMESPACE } from '../../../test/framework/builders/model/kube-objects.ts'
 import { createDiagnosedCluster } from '../../../test/framework/fake/diagnosed-cluster.ts'
 import { CONFIGURATION_STATES, NODES, PODS } from '../../kube/api-resources.ts'
@@ -16,11 +18,11 @@ const LABELLED = {
 const NOT_READY = { conditions: [{ type: 'Ready', status: 'False' }] }
 const EXPLAIN = ['service', 'default/web']
 
-/** node-1 announces default/web, although node-5 comes first by the hash. `reports` is a code of its speaker. */
+/** node-1 announces default/web, although node-5 comes first by the hash. `speaker` has the standing of node-5's speaker. */
 const CASES: readonly Readonly<{
   name: string
   node: ReturnType<typeof buildNodeObject>
-  speaker?: Readonly<{ args?: string[]; reports?: string }>
+  speaker?: Parameters<typeof buildStandingField>
   explain?: string[]
   expected: RegExp
 }>[] = [
@@ -39,13 +41,13 @@ const CASES: readonly Readonly<{
   {
     name: 'status follows --ignore-exclude-lb=false of the speakers',
     node: buildNodeObject('node-5', LABELLED),
-    speaker: { args: ['--ignore-exclude-lb=false'] },
+    speaker: [{}, { ignoreExcludeLabel: false }],
     expected: /node-5 has the label exclude-from-external-load-balancers/,
   },
   {
     name: 'explain says that a node is not ready, for both protocols',
     node: buildNodeObject('node-5', {}, NOT_READY),
-    speaker: {},
+    speaker: [{ lastResort: { isNotReady: true, hasExcludeLabel: false } }],
     explain: EXPLAIN,
     expected:
       /node-5: not chosen: the node is not ready yet, so it ranks last.* node-5 is not ready yet, and other nodes announce/,
@@ -53,16 +55,9 @@ const CASES: readonly Readonly<{
   {
     name: 'explain does not blame readiness if the speaker has seen its node ready',
     node: buildNodeObject('node-5', {}, NOT_READY),
-    speaker: { reports: 'notReadyIgnored' },
+    speaker: [{ lastResort: { isNotReady: false, hasExcludeLabel: false } }],
     explain: EXPLAIN,
     expected: /^(?!.*not ready yet).*would normally announce the address/,
-  },
-  {
-    name: 'explain quotes the speaker of a node that has lost its gateway',
-    node: buildNodeObject('node-5'),
-    speaker: { reports: 'lastResort' },
-    explain: EXPLAIN,
-    expected: /would normally announce the address, but node-1 does. Its speaker reports: the reason/,
   },
 ]
 for (const { name, node, speaker, explain, expected } of CASES) {
@@ -71,15 +66,14 @@ for (const { name, node, speaker, explain, expected } of CASES) {
     const { api } = context.cluster
     api.put(NODES, node)
     if (speaker) {
-      const { args = [], reports } = speaker
       for (const nodeName of ['node-1', node.metadata.name]) {
-        const metadata = { namespace: NAMESPACE, name: nodeName.replace('node', 'speaker'), labels: POD_LABELS }
-        const spec = { nodeName, containers: [{ name: 'speaker', args }] }
-        api.put(PODS, { metadata, spec, status: { phase: 'Running' } })
+        const metadata = { namespace: NAMESPACE, name: `speaker-${nodeName}`, labels: POD_LABELS }
+        api.put(PODS, { metadata, spec: { nodeName }, status: { phase: 'Running' } })
+
+        const [published, flags] = speaker
+        const status = buildStandingField(nodeName === 'node-1' ? {} : published, flags)
+        api.put(CONFIGURATION_STATES, { metadata, status })
       }
-      const conditions = reports ? [{ type: `metallb.io/${reports}`, status: 'True', message: 'the reason' }] : []
-      const metadata = { namespace: NAMESPACE, name: `speaker-${node.metadata.name}` }
-      api.put(CONFIGURATION_STATES, { metadata, status: { conditions } })
     }
     const options = { output: 'table' }
     await context.run(() => (explain ? runExplain(context, explain, options) : runStatus(context, options)))

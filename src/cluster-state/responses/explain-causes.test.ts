@@ -5,6 +5,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { UNREAD_FACTS } from '../../../test/framework/builders/diagnostics/cluster-snapshot.ts'
 import { buildStatusSources, startController } from '../../../test/framework/builders/diagnostics/controller.ts'
+import { buildSpeakerFacts } from '../../../test/framework/builders/diagnostics/standings.ts'
 import {
   buildCoreObject,
   buildL2Advertisement,
@@ -106,8 +107,7 @@ for (const { name, reports, reason = 'nodeLabeledExcludeBalancers', speakers = [
       buildNodeObject('node-2'),
       buildService('x', 'NodeLabeledExcludeBalancers'),
     ]
-    const running = new Map(speakers.map((node) => [node, { drainsOnCordon: false }]))
-    const { status } = await explainService(objects, { ...UNREAD_FACTS, states, speakers: running })
+    const { status } = await explainService(objects, { ...UNREAD_FACTS, states, ...buildSpeakerFacts(speakers) })
     const { cause, remediation } = status.services[0] ?? assert.fail('no row')
     assert.deepEqual([cause, remediation?.fix.split(' ')[3]], [expected, expected])
   })

@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { UNREAD_FACTS } from '../../../test/framework/builders/diagnostics/cluster-snapshot.ts'
 import { buildStatusSources, startController } from '../../../test/framework/builders/diagnostics/controller.ts'
+import { buildSpeakerFacts, buildStanding } from '../../../test/framework/builders/diagnostics/standings.ts'
 import {
   buildBgpAdvertisement,
   buildCoreObject,
@@ -10,8 +12,8 @@ import {
   buildPeerObject,
   buildPoolObject,
 } from '../../../test/framework/builders/model/kube-objects.ts'
+import { computeSessionId } from '../../plan/last-routes.ts'
 import { explain } from './explain.ts'
-import { parseSessionRow } from './parse-facts.ts'
 
 test("explain shows the route that a drained node keeps because another node's session is down", async (context) => {
   const node = buildNodeObject('n1')
@@ -26,8 +28,9 @@ test("explain shows the route that a drained node keeps because another node's s
   ])
   context.after(() => controller.stop())
 
-  const status = { node: 'n2', bgpPeer: 'outer', bgpStatus: 'Active' }
-  const cluster = { ...UNREAD_FACTS, sessions: parseSessionRow({ metadata: { name: 'n2-outer' }, status }) }
+  const n1 = buildStanding({ drained: true })
+  const n2 = buildStanding({ liveBgpSessions: new Set([computeSessionId('inner', 'ipv4')]) })
+  const cluster = { ...UNREAD_FACTS, ...buildSpeakerFacts(['n1', 'n2'], { n1, n2 }) }
   const sources = { ...(await buildStatusSources(controller, null)), cluster }
   const { steps } = await explain(sources, { kind: 'service', name: 'shop/a', nowMs: 0 })
 

@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { INSTALLED_FACTS } from '../../../test/framework/builders/diagnostics/cluster-snapshot.ts'
 import { buildStatusSources, startController } from '../../../test/framework/builders/diagnostics/controller.ts'
+import { buildSpeakerFacts } from '../../../test/framework/builders/diagnostics/standings.ts'
 import {
   buildCoreObject,
   buildL2Advertisement,
@@ -50,7 +52,7 @@ for (const { name, announcer, isReadable, expected } of [
     const announcers = new Map([['shop/a', [{ node: announcer, protocol: 'layer2' as const, via: [] }]]])
     const sources = {
       ...(await buildStatusSources(controller, announcers)),
-      cluster: { ...INSTALLED_FACTS, speakers: null, endpoints },
+      cluster: { ...INSTALLED_FACTS, ...buildSpeakerFacts(['n1', 'n2', 'n3']), endpoints },
       fetchEndpoints: (service: { name: string }) => Promise.resolve(service.name === 'a' ? endpoints : otherEndpoints),
     }
 

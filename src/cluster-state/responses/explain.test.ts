@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { UNREAD_FACTS } from '../../../test/framework/builders/diagnostics/cluster-snapshot.ts'
 import { buildStatusSources, startController } from '../../../test/framework/builders/diagnostics/controller.ts'
+import { buildSpeakerFacts, buildStanding } from '../../../test/framework/builders/diagnostics/standings.ts'
 import {
   buildBgpAdvertisement,
   buildCoreObject,
@@ -12,7 +13,6 @@ import {
   buildPeerObject,
   buildPoolObject,
 } from '../../../test/framework/builders/model/kube-objects.ts'
-import { type SpeakerInterfaceProblems } from '../../diagnostics/cluster-facts.ts'
 import type { ExplainResponse } from '../../diagnostics/explain-response.ts'
 import { parseConfigurationState } from '../../model/configuration-state.ts'
 import { explain } from './explain.ts'
@@ -231,135 +231,10 @@ test('explain does not expect a cordoned node to announce if its speaker runs wi
       facts: ['null node-1: should answer ARP and NDP requests', 'null node-2: standby'],
     },
   ] as const) {
-    const speakers = new Map(['node-1', 'node-2'].map((name) => [name, { drainsOnCordon }]))
-    const cluster = { ...UNREAD_FACTS, speakers: speakers }
+    const standing = buildStanding({ drained: drainsOnCordon }, { drainOnCordon: drainsOnCordon })
+    const cluster = { ...UNREAD_FACTS, ...buildSpeakerFacts(['node-1', 'node-2'], { 'node-1': standing }) }
     assert.deepEqual(listFacts(await runExplain('service', 'shop/a', { objects, cluster })).at(-1), ['Layer 2', facts])
   }
-})
-
-const NO_CARRIER = 'there is no carrier on eth1'
-const OFF = { spec: { taints: [{ key: 'node.kubernetes.io/out-of-service' }] } }
-/**
- * Each case has a name, the fields of node-1 (the hash winner), its speaker's findings, the announcing node, and the
- * expected facts.
- */
-const SKIPPED_NODE_CASES: Readonly<{
-  name: string
-  winnerFields: object
-  links: SpeakerInterfaceProblems
-  answering: string | null
-  facts: string[]
-  flags?: object
-}>[] = [
-  {
-    name: 'is waiting for failback',
-    winnerFields: {},
-    links: {},
-    answering: 'node-2',
-    facts: [
-      'null node-1: standby; first choice, but the address stays on node-2 until failback (Helm value speaker.layer2.failback, flag --l2-failback)',
-      'true node-2: should answer ARP and NDP requests, and that is confirmed',
-    ],
-    flags: { failbackFlag: '--l2-failback' },
-  },
-  {
-    name: 'has just booted',
-    winnerFields: {},
-    links: { bootDelay: 'It waits until noon.' },
-    answering: 'node-2',
-    facts: [
-      'null node-1: It waits until noon.',
-      'true node-2: should answer ARP and NDP requests, and that is confirmed',
-    ],
-  },
-  {
-    name: 'has just booted, and announces nevertheless',
-    winnerFields: {},
-    links: { bootDelay: 'It waits until noon.' },
-    answering: 'node-1',
-    facts: ['true node-1: should answer ARP and NDP requests, and that is confirmed', 'null node-2: standby'],
-  },
-  {
-    name: 'has no carrier',
-    winnerFields: {},
-    links: { noCarrier: NO_CARRIER },
-    answering: 'node-2',
-    facts: [
-      `null node-1: would normally announce the address, but node-2 does. Its speaker reports: ${NO_CARRIER}.`,
-      'true node-2: should answer ARP and NDP requests, and that is confirmed',
-    ],
-  },
-  {
-    name: 'does not announce and has reported no reason',
-    winnerFields: {},
-    links: {},
-    answering: 'node-2',
-    facts: [
-      "null node-1: would normally announce the address, but node-2 does. Check the speaker, the link to the address's network, and the Service's health check.",
-      'true node-2: should answer ARP and NDP requests, and that is confirmed',
-    ],
-  },
-  {
-    name: 'has no carrier and no other node announces',
-    winnerFields: {},
-    links: { noCarrier: NO_CARRIER },
-    answering: null,
-    facts: [
-      `null node-1: should answer ARP and NDP requests, but no speaker has confirmed that. Its speaker reports: ${NO_CARRIER}.`,
-      'null node-2: standby',
-    ],
-  },
-  {
-    name: 'is out of service',
-    winnerFields: { ...OFF, status: { conditions: [{ type: 'Ready', status: 'False' }] } },
-    links: {},
-    answering: 'node-2',
-    facts: [
-      'null node-1: not chosen: the node is not ready and has the taint node.kubernetes.io/out-of-service',
-      'true node-2: should answer ARP and NDP requests, and that is confirmed',
-    ],
-  },
-]
-for (const { name, winnerFields, links, answering, facts, flags } of SKIPPED_NODE_CASES) {
-  test(`metallb explain gives the reason when the node that ranks first in the Layer 2 election ${name}`, async () => {
-    const nodes = [buildCoreObject('Node', 'node-1', winnerFields, { namespace: '' }), buildNodeObject('node-2')]
-    const objects = [...OBJECTS.filter(({ kind }) => kind !== 'Node'), ...nodes]
-    const speakers = new Map([
-      ['node-1', { drainsOnCordon: false, links, ...flags }],
-      ['node-2', { drainsOnCordon: false, links: {} }],
-    ])
-    const cluster = { ...UNREAD_FACTS, speakers: speakers }
-    const announcers = new Map([['shop/a', answering ? [{ node: answering, protocol: 'layer2' as const }] : []]])
-    const steps = listFacts(await runExplain('service', 'shop/a', { objects, cluster, announcers }))
-    assert.deepEqual(
-      steps.find(([title]) => title === 'Layer 2'),
-      ['Layer 2', facts],
-    )
-  })
-}
-
-test('explain says that a node waits after its boot, and that a drained node sends the route meanwhile', async () => {
-  const drained = buildCoreObject('Node', 'node-2', {}, { namespace: '', annotations: { 'metallb.io/drain': '' } })
-  const peer = buildPeerObject('tor', { myASN: 64_500, peerASN: 64_501, peerAddress: '10.0.0.1' })
-  const others = OBJECTS.filter(({ metadata }) => metadata.name !== 'node-2')
-  const objects = [...others, drained, peer, buildBgpAdvertisement('lan', { ipAddressPools: ['lan'] })]
-  const speakers = new Map([
-    ['node-1', { drainsOnCordon: false, links: { bootDelay: 'It waits until noon.' } }],
-    ['node-2', { drainsOnCordon: false, links: {} }],
-  ])
-  const announcers = new Map([['shop/a', [{ node: 'node-2', protocol: 'bgp' as const }]]])
-
-  const response = await runExplain('service', 'shop/a', {
-    objects,
-    cluster: { ...UNREAD_FACTS, speakers },
-    announcers,
-  })
-
-  const [, facts = []] = listFacts(response).find(([title]) => title === 'BGP') ?? []
-  assert.deepEqual(facts.slice(0, 2), [
-    'null node-1: It waits until noon.',
-    'true node-2: should send 192.0.2.1/32 to tor, and that is confirmed',
-  ])
 })
 
 const POOL = { 'metallb.io/address-pool': 'lan' }

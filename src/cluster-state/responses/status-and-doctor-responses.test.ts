@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { UNREAD_FACTS } from '../../../test/framework/builders/diagnostics/cluster-snapshot.ts'
 import { buildStatusSources, startController } from '../../../test/framework/builders/diagnostics/controller.ts'
+import { buildSpeakerFacts, buildStanding } from '../../../test/framework/builders/diagnostics/standings.ts'
 import { buildManagedFields } from '../../../test/framework/builders/managed-fields.ts'
 import {
   buildCoreObject,
@@ -30,12 +31,7 @@ const buildService = (name: string, annotations: Record<string, string> = {}) =>
   )
 
 const LEADER = () => 'controller-1_uid_x'
-const STAYS = { drainsOnCordon: false }
-const SPEAKERS = new Map([
-  ['a', STAYS],
-  ['b', STAYS],
-  ['d', { drainsOnCordon: true }],
-])
+const SPEAKER_FACTS = buildSpeakerFacts(['a', 'b', 'd'], { d: buildStanding({}, { drainOnCordon: true }) })
 
 async function buildStatus(objects: readonly KubeObject[], overrides: Partial<ClusterFacts> = {}) {
   const controller = await startController(objects)
@@ -116,7 +112,7 @@ const CASES: Readonly<{
 ]
 for (const { name, objects, select, expected } of CASES) {
   test(name, async () => {
-    assert.deepEqual(select(await buildStatus(objects, { speakers: SPEAKERS })), expected)
+    assert.deepEqual(select(await buildStatus(objects, SPEAKER_FACTS)), expected)
   })
 }
 

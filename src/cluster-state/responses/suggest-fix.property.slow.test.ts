@@ -46,7 +46,7 @@ async function findFixForWeb(objects: readonly KubeObject[]): Promise<Fix | null
   const fix = await findFix(
     view,
     'shop/web',
-    new ServiceDryRunner({ view, key: 'shop/web', endpoints, speakers: null }),
+    new ServiceDryRunner({ view, key: 'shop/web', endpoints, speakers: { standings: new Map() } }),
   )
   await controller.stop()
   return fix

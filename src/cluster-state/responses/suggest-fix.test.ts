@@ -324,7 +324,7 @@ for (const { name, objects, expected, caution, findings = [] } of CASES) {
     const controller = await startController(objects)
     const { view } = controller
     const endpoints = [{ nodeName: 'node-1', canServe: true, addresses: 1 }]
-    const dryRun = new ServiceDryRunner({ view, key: 'shop/web', endpoints, speakers: null })
+    const dryRun = new ServiceDryRunner({ view, key: 'shop/web', endpoints, speakers: { standings: new Map() } })
     const found = await findFix(view, 'shop/web', dryRun)
     const fix = found && formatFix(found, findings)
     await controller.stop()
@@ -348,7 +348,12 @@ for (const { name, spec, service } of DRY_RUN_CASES) {
       HERE,
       buildService('web', {}, service),
     ])
-    const runner = new ServiceDryRunner({ view: controller.view, key: 'shop/web', endpoints: [], speakers: null })
+    const runner = new ServiceDryRunner({
+      view: controller.view,
+      key: 'shop/web',
+      endpoints: [],
+      speakers: { standings: new Map() },
+    })
     const editedKinds = new Set<string>()
     const evaluate: typeof runner.evaluate = (edits) => {
       for (const { object } of edits) editedKinds.add(object.kind)
@@ -412,7 +417,7 @@ for (const { name, tcp, udp, expected } of SHARING_CASES) {
     const controller = await startController([LAN, buildL2Advertisement('all'), HERE, ...services])
     const { view } = controller
     const endpoints = [{ nodeName: 'node-1', canServe: true, addresses: 1 }]
-    const dryRun = new ServiceDryRunner({ view, key: 'shop/dns-udp', endpoints, speakers: null })
+    const dryRun = new ServiceDryRunner({ view, key: 'shop/dns-udp', endpoints, speakers: { standings: new Map() } })
 
     const found = await findFix(view, 'shop/dns-udp', dryRun)
     const unedited = await dryRun.evaluate([])

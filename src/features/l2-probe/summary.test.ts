@@ -84,7 +84,7 @@ for (const { name, ip = '::5', pending = 0, isUpstream = false, expected } of [
         { ...one, progress: { ...one.progress, pending } },
       ]),
     )
-    const speakers = new Map([['a', { drainsOnCordon: false, ...(isUpstream && { isUpstream }) }]])
+    const speakers = new Map([['a', { ...(isUpstream && { isUpstream }) }]])
     assert.match(createProbeResultMerger(reports, speakers)(buildServiceRow(ip)).l2ProbeReason ?? '', expected)
   })
 }

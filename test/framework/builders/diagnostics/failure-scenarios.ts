@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Describes failures of a cluster, and checks that `status`, `doctor` and `explain` agree on them. */
+
 import assert from 'node:assert/strict'
 import { renderDoctorReport } from '../../../../src/cli/doctor.ts'
 import { loadErrorCodeDocs } from '../../../../src/cli/explain/error-code-docs.ts'
@@ -32,6 +33,7 @@ import {
 } from '../model/kube-objects.ts'
 import { INSTALLED_FACTS } from './cluster-snapshot.ts'
 import { buildStatusSources, startController } from './controller.ts'
+import { buildSpeakerFacts } from './standings.ts'
 
 const LAYOUT = { width: 80, paint: (_: unknown, text: string) => text }
 const NODES = ['node-1', 'node-2', 'node-3']
@@ -206,7 +208,7 @@ function buildFacts(scenarios: readonly FailureScenario[]): ClusterFacts {
   const running = NODES.filter((name) => !stalled.has(name))
   return {
     ...INSTALLED_FACTS,
-    speakers: new Map(running.map((name) => [name, { drainsOnCordon: false }])),
+    ...buildSpeakerFacts(running),
     notRunningSpeakers: stalled,
     sessions: sessions,
     conflicts: scenarios

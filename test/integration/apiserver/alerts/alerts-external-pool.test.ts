@@ -2,7 +2,6 @@
 /** Evaluates the chart's alerts with promtool on the metrics of a controller whose pool has no advertisement. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { buildAnnouncementPlannerInput } from '../../../../src/cluster-state/responses/service-dry-run.ts'
 import { Controller } from '../../../../src/controller/controller.ts'
 import { registerServiceMetrics } from '../../../../src/controller/metrics.ts'
 import type { SpeakerStatusReader } from '../../../../src/controller/options.ts'
@@ -25,13 +24,13 @@ const NO_ANNOUNCEMENTS: SpeakerStatusReader = {
     ready: Promise.resolve(),
     stop() {},
   }),
-  diagnose: (service, model, reports) =>
+  diagnose: (service, clusterState, reports) =>
     findNotAnnouncedReason(service, {
       ...reports,
       api: { request: () => assert.fail() },
       speakers: { listRunning: () => Promise.resolve(new Set<string>()) },
       podSecurityCheck: { getCreationFailure: () => Promise.resolve(null) },
-      clusterState: buildAnnouncementPlannerInput(model),
+      clusterState,
     }),
 }
 
