@@ -1,35 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Lists the nodes that run a speaker, and the network interface problems that each speaker reports. */
+/** Lists the nodes that run a speaker. */
 
 import type { V1Pod } from '@kubernetes/client-node'
 import { isSpeakerContainerRunning, isSpeakerPod, isStandby, listUpstreamSpeakerNodes } from '../daemon/speaker-pods.ts'
-import type { RunningSpeakers, SpeakerFlags, SpeakerInterfaceProblems } from '../diagnostics/cluster-facts.ts'
-import { CONDITION_TYPE_PREFIX, type FixedSeverityCode, GOSSIP_BLOCKED_CODES } from '../findings/catalogue.ts'
-import type { CustomResource, Json } from '../lib/kube-json.ts'
-import type { ConfigurationStateStatus } from '../model/resources.generated.ts'
+import type { RunningSpeakers, SpeakerPod } from '../diagnostics/cluster-facts.ts'
+import type { Json } from '../lib/kube-json.ts'
 
 const SPEAKER = 'speaker'
 const RUNNING = 'Running'
-const PREFER_READY_ENDPOINTS_OFF = '--prefer-ready-endpoints=false'
-const DRAIN_ON_CORDON = '--drain-on-cordon'
-const IGNORE_EXCLUDE_LB = '--ignore-exclude-lb'
-
-/**
- * Codes of the node conditions that only a speaker can observe: those that affect its node's rank in the
- * election, and blocked network paths to other speakers.
- */
-const LINK_CODES = [
-  'noCarrier',
-  'bootDelay',
-  'lastResort',
-  'notReadyIgnored',
-  'interfaceMissing',
-  'poolOutsideNetworks',
-  ...GOSSIP_BLOCKED_CODES,
-] as const satisfies readonly FixedSeverityCode[]
-const MAX_FINDING_CHARS = 500
-
-type SpeakerState = CustomResource<object, ConfigurationStateStatus>
 
 type SpeakerInventory = Readonly<{
   running: RunningSpeakers
@@ -37,10 +15,9 @@ type SpeakerInventory = Readonly<{
   notRunning: ReadonlyMap<string, string>
 }>
 
-/** Derives the running and the stalled speakers from the Pods and ConfigurationStates of MetalLB's namespace. */
-export function buildSpeakerInventory(pods: readonly Json<V1Pod>[], states: readonly SpeakerState[]): SpeakerInventory {
-  const linksByName = new Map(states.map((state) => [state.metadata?.name, parseLinkFindings(state)]))
-  const running = new Map<string, SpeakerFlags & Readonly<{ links?: SpeakerInterfaceProblems }>>()
+/** Derives the running and the stalled speakers from the Pods of MetalLB's namespace. */
+export function buildSpeakerInventory(pods: readonly Json<V1Pod>[]): SpeakerInventory {
+  const running = new Map<string, SpeakerPod>()
   const notRunning = new Map<string, string>()
 
   for (const pod of pods.filter(isSpeakerPod)) {
@@ -48,23 +25,13 @@ export function buildSpeakerInventory(pods: readonly Json<V1Pod>[], states: read
     if (!node || isStandby(pod, pods)) continue
 
     const state = getPodState(pod)
-    const links = linksByName.get(`${SPEAKER}-${node}`)
-    if (state === RUNNING) running.set(node, { ...parseSpeakerFlags(pod), ...(links && { links }) })
+    if (state === RUNNING) running.set(node, parseSpeakerPod(pod))
     else notRunning.set(node, state)
   }
 
   // During a rolling update, a node can have both a running Pod and one that is not running.
   for (const node of running.keys()) notRunning.delete(node)
   return { running, notRunning }
-}
-
-function parseLinkFindings(state: SpeakerState): SpeakerInterfaceProblems | null {
-  const conditions = state.status?.conditions ?? []
-  const found = LINK_CODES.flatMap((code) => {
-    const condition = conditions.find(({ type }) => type === `${CONDITION_TYPE_PREFIX}${code}`)
-    return condition ? [[code, (condition.message ?? '').slice(0, MAX_FINDING_CHARS)] as const] : []
-  })
-  return found.length === 0 ? null : Object.fromEntries(found)
 }
 
 /**
@@ -80,28 +47,10 @@ function getPodState(pod: Json<V1Pod>): string {
   return candidates.find((candidate) => candidate !== RUNNING && /^[A-Za-z]{1,40}$/.test(candidate)) ?? 'Pending'
 }
 
-/**
- * Returns the settings of a speaker Pod that affect which node announces. `drainsOnCordon` is the only required field
- * of `SpeakerFlags`; the others are absent unless they apply. For `ignoreExcludeLabel`, absent differs from false,
- * because an unset --ignore-exclude-lb has an effect of its own (see `getExcludeLabelEffect`).
- */
-function parseSpeakerFlags(pod: Json<V1Pod>): SpeakerFlags {
+function parseSpeakerPod(pod: Json<V1Pod>): SpeakerPod {
   const speaker = pod.spec?.containers?.find(({ name }) => name === SPEAKER)
-  const args = speaker?.args ?? []
-  const isOn = (flag: string) => args.includes(flag) || args.includes(`${flag}=true`)
-  const delaysFailback = args.some((arg) => /^--l2-failback=(?!immediate)/.test(arg))
-  const hasExcludeLabelFlag = args.some((arg) => arg.startsWith(IGNORE_EXCLUDE_LB))
-
-  // An upstream MetalLB speaker always treats terminating endpoints as ready. Ours does so only if a flag asks for it.
   const isUpstream = listUpstreamSpeakerNodes([pod]).length > 0
-  const treatsTerminatingAsReady = isUpstream || args.includes(PREFER_READY_ENDPOINTS_OFF)
+  const hasHandover = speaker?.env?.some(({ name }) => name === 'METALLB_HANDOVER')
 
-  return {
-    drainsOnCordon: isOn(DRAIN_ON_CORDON),
-    ...(delaysFailback && { failbackFlag: '--l2-failback' }),
-    ...(treatsTerminatingAsReady && { treatsTerminatingAsReady }),
-    ...(isUpstream && { isUpstream }),
-    ...(speaker?.env?.some(({ name }) => name === 'METALLB_HANDOVER') && { hasHandover: true }),
-    ...(hasExcludeLabelFlag && { ignoreExcludeLabel: isOn(IGNORE_EXCLUDE_LB) }),
-  }
+  return { ...(isUpstream && { isUpstream }), ...(hasHandover && { hasHandover }) }
 }

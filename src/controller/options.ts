@@ -6,10 +6,10 @@ import type { CrdPresenceChecker } from '../daemon/crd-presence.ts'
 import type { Clock } from '../lib/clock.ts'
 import type { ObjectSource, StatusAndEventSink } from '../lib/kube-object.ts'
 import type { Log } from '../lib/log.ts'
-import type { ConfigModel } from '../model/config/config-model.ts'
 import type { CompatibilityMode } from '../model/service/compatibility.ts'
 import type { Service } from '../model/service/service.ts'
 import type { NotAnnouncedStatus } from '../plan/not-announced-reason.ts'
+import type { ClusterState } from '../plan/planner-input.ts'
 import type { ControllerHooks } from './feature.ts'
 import type { CompetingControllerOptions } from './guards/competing-controller.ts'
 import type { LastGoodConfigWriter } from './last-good-config-writer.ts'
@@ -62,5 +62,9 @@ export type SpeakerStatusReader = Readonly<{
    * Resolves with the reason why no node announces a Service, or null if none is known. Rejects with an operational
    * error if the reason cannot be queried at the moment.
    */
-  diagnose(service: Service, model: ConfigModel, reports: NotAnnouncedReasonSources): Promise<NotAnnouncedStatus | null>
+  diagnose(
+    service: Service,
+    clusterState: ClusterState,
+    reports: NotAnnouncedReasonSources,
+  ): Promise<NotAnnouncedStatus | null>
 }>

@@ -66,7 +66,7 @@ export type DownBgpSession = Readonly<{ node: string; peer: string; reason: stri
  */
 export function checkServiceHasAdvertisement(
   service: SpeakerCachedService,
-  { model }: ClusterState,
+  { model }: Pick<ClusterState, 'model'>,
 ): NotAnnouncedStatus | null {
   const assigned = resolveAssignedAddresses(service, model)
   if (!assigned.ok) return toNotAnnouncedStatus(assigned.skipped)

@@ -37,10 +37,10 @@ import { listGatewayAddresses, type Pool } from '../../model/pool/pool.ts'
 import { formatIp } from '../../net/ip.ts'
 import { findLastResortReason } from '../../plan/last-resort.ts'
 import type { ClusterView } from '../cluster-view.ts'
+import { buildPublishedClusterState } from '../published-cluster-state.ts'
 import type { StatusSources } from '../status-sources.ts'
 import { DIAGNOSTICS_FEATURES } from './features.ts'
 import { buildReservationRows } from './reservation-status-rows.ts'
-import { buildAnnouncementPlannerInput, getDrainOnCordonPolicy } from './service-dry-run.ts'
 import { type AnnouncersByService, buildServiceRows } from './service-status-rows.ts'
 import { markUnannouncedAddress } from './unannounced-addresses.ts'
 
@@ -157,13 +157,13 @@ function listStaleConfigParts(
 /** Builds a status row for every node. The nodes that cannot announce come first. */
 function buildNodeRows(
   { configuration: { model } }: ClusterView,
-  { speakers, notRunningSpeakers }: StatusSources['cluster'],
+  { speakers, notRunningSpeakers, standings }: StatusSources['cluster'],
   announcers: AnnouncersByService,
 ): readonly NodeStatusRow[] {
   if (!model) return []
 
   const announcementsByNode = Map.groupBy([...(announcers?.values() ?? [])].flat(), ({ node }) => node)
-  const clusterState = buildAnnouncementPlannerInput(model, speakers)
+  const clusterState = buildPublishedClusterState(model, { speakers, standings })
   // The exclude-from-external-load-balancers label makes no difference if all nodes have it.
   const isLabelRelevant = model.nodes.values().some(({ excluded }) => !excluded)
 
@@ -177,7 +177,7 @@ function buildNodeRows(
     const showsLastResort = lastResort === 'notReady' || isLabelRelevant
 
     // A node that is drained without the drain annotation is drained because it is cordoned.
-    const isDrained = isNodeDrained(node, getDrainOnCordonPolicy(node, speakers))
+    const isDrained = isNodeDrained(node, { onCordon: standings.get(name)?.drainOnCordon ?? false })
     const drainReason = drain ?? (isDrained ? 'cordoned' : null)
 
     return {

@@ -293,7 +293,9 @@ function listFeatureSteps(node: string, isBgpOnly: boolean, { view, cluster }: E
   const isSelected = view.configuration.model?.l2ByPool.values().some((ads) => ads.some(({ nodes }) => nodes.has(node)))
   const layer2Features = isSelected && !isBgpOnly ? DIAGNOSTICS_FEATURES : []
   return [
-    ...layer2Features.flatMap((feature) => feature.explainLayer2Node?.(state, cluster.speakers?.get(node)) ?? []),
+    ...layer2Features.flatMap(
+      (feature) => feature.explainLayer2Node?.(state, cluster.standings.get(node), cluster.speakers?.get(node)) ?? [],
+    ),
     ...DIAGNOSTICS_FEATURES.flatMap((feature) => feature.explainNode?.(state, view) ?? []),
   ]
 }

@@ -18,9 +18,11 @@ import {
   selectOtherClassAddressesToAnnounce,
 } from '../../model/service/service.ts'
 import { resolveAssignedAddresses } from '../../plan/eligibility.ts'
+import { buildPublishedClusterState } from '../published-cluster-state.ts'
 import { buildPerNodeExplanationSteps, collectNodeInputs } from './explain-nodes.ts'
+import { findPublishedSpeakers } from './explain-silent-nodes.ts'
 import type { ExplainContext, Explanation } from './explain-types.ts'
-import { buildAllocationTable, buildAnnouncementPlannerInput } from './service-dry-run.ts'
+import { buildAllocationTable } from './service-dry-run.ts'
 
 const EMPTY_EXPLANATION = { code: null, since: null, steps: [], history: [], remediation: null } as const
 
@@ -77,14 +79,14 @@ export async function explainOtherClassService(service: Service, context: Explai
   const assigned = toAnnounce && resolveAssignedAddresses(toAnnounce, model)
   if (!toAnnounce || !assigned?.ok) return common
 
-  const { endpoints, speakers } = cluster
+  const { endpoints } = cluster
   const byService = view.listAnnouncers()
   const announcers = byService && (byService.get(service.key) ?? [])
   const row = { pool: assigned.pool.name, announcers }
   const nodeInputs = {
     ...collectNodeInputs(context),
     endpoints: endpoints ?? assumeEndpointsOn(model.nodes.keys()),
-    clusterState: buildAnnouncementPlannerInput(model, speakers),
+    clusterState: buildPublishedClusterState(model, findPublishedSpeakers(context)),
     row,
     unreadable: view.unreadable ?? {},
   }

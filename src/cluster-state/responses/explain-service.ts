@@ -27,6 +27,7 @@ import { assumeEndpointsOn, type Endpoint } from '../../model/service/endpoint-s
 import type { Service } from '../../model/service/service.ts'
 import { describeSharers } from '../../plan/shared-nodes.ts'
 import { collectNonServiceAddresses } from '../non-service-addresses.ts'
+import { buildPublishedClusterState } from '../published-cluster-state.ts'
 import type { CachedService } from '../service-cache.ts'
 import { buildPerNodeExplanationSteps, collectNodeInputs } from './explain-nodes.ts'
 import { IMPORT_POLICY_STEP } from './explain-objects.ts'
@@ -39,10 +40,10 @@ import {
   listClaimSteps,
   listReservationSteps,
 } from './explain-request.ts'
-import { buildSilentNodeFact, findSilentNodes, type SilentNode } from './explain-silent-nodes.ts'
+import { buildSilentNodeFact, findPublishedSpeakers, findSilentNodes, type SilentNode } from './explain-silent-nodes.ts'
 import type { ExplainContext, Explanation } from './explain-types.ts'
 import { DIAGNOSTICS_FEATURES } from './features.ts'
-import { buildAnnouncementPlannerInput, ServiceDryRunner } from './service-dry-run.ts'
+import { ServiceDryRunner } from './service-dry-run.ts'
 import { buildServiceRow } from './service-status-rows.ts'
 import { findFix, formatFix } from './suggest-fix.ts'
 
@@ -137,7 +138,8 @@ export async function explainService(entry: CachedService, context: ExplainConte
  * Returns the allocations of the other Services and the suggested fix. Both are null if the allocator's input is
  * unknown. The fix is also null if no edit is needed or none is known to help.
  */
-async function runDryRuns({ service, row, endpoints }: Subject, { view, cluster, status }: ExplainContext) {
+async function runDryRuns({ service, row, endpoints }: Subject, context: ExplainContext) {
+  const { view, status } = context
   const { key } = service
   const { model } = view.configuration
   const unreadable = findUnreadableReason(view, 'Namespace', 'AddressReservation', 'LastGoodConfig')
@@ -146,7 +148,7 @@ async function runDryRuns({ service, row, endpoints }: Subject, { view, cluster,
   // A pending Service may get its Pods later, so its announcer is planned as if they already existed.
   const isServed = endpoints.some(({ canServe }) => canServe) || isAnnouncedWithoutEndpoints(service)
   const assumed = isServed ? endpoints : assumeEndpointsOn(model.nodes.keys())
-  const dryRun = new ServiceDryRunner({ view, key, endpoints: assumed, speakers: cluster.speakers })
+  const dryRun = new ServiceDryRunner({ view, key, endpoints: assumed, speakers: findPublishedSpeakers(context) })
   const table = await dryRun.buildAllocationTable(model)
 
   const isFixableState = (isServed || row.state === 'Pending') && !STATES_WITHOUT_FIX.has(row.state)
@@ -164,11 +166,11 @@ async function runDryRuns({ service, row, endpoints }: Subject, { view, cluster,
 async function listTrafficSteps(subject: Subject, context: ExplainContext): Promise<readonly ExplainStep[]> {
   const { service, row, endpoints } = subject
   const { view, cluster, status } = context
-  const { speakers, states } = cluster
+  const { states } = cluster
   const { model } = view.configuration
   const { sharers, sharingSteps, unreadable } = await readSharers(service, context)
 
-  const clusterState = model && { ...buildAnnouncementPlannerInput(model, speakers), sharers }
+  const clusterState = model && { ...buildPublishedClusterState(model, findPublishedSpeakers(context)), sharers }
   const explained = { ...subject, status, knownEndpoints: cluster.endpoints, clusterState, states }
 
   const steps: ExplainStep[] = [...sharingSteps]

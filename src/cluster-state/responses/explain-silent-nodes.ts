@@ -6,6 +6,7 @@
 import { buildFact, type ExplainFact } from '../../diagnostics/explain-response.ts'
 import { hasRunningSpeaker } from '../../diagnostics/status-findings.ts'
 import { parseSpeakerFinding } from '../../findings/speaker-findings.ts'
+import type { PublishedSpeakers } from '../published-cluster-state.ts'
 import type { ExplainContext } from './explain-types.ts'
 
 /**
@@ -41,6 +42,14 @@ export function findSilentNodes({ status, cluster }: ExplainContext): ReadonlyMa
     }
   }
   return silentNodes
+}
+
+/** Returns what the planner needs to know about the speakers. A node whose silence is doubtful counts as alive. */
+export function findPublishedSpeakers(context: ExplainContext): PublishedSpeakers {
+  const { speakers, standings } = context.cluster
+  const silentNodes = findSilentNodes(context)
+
+  return { speakers, standings, dead: { has: (node) => silentNodes.get(node)?.isConfirmed === true } }
 }
 
 /**

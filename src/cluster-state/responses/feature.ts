@@ -2,10 +2,11 @@
 /** Defines what an optional feature can add to `status`, `doctor` and `explain`. features.ts lists the features. */
 
 import type { FullSnapshot } from '../../diagnostics/checks/check.ts'
-import type { RunningSpeakers, SpeakerFlags } from '../../diagnostics/cluster-facts.ts'
+import type { RunningSpeakers, SpeakerPod } from '../../diagnostics/cluster-facts.ts'
 import type { FeatureChecks } from '../../diagnostics/doctor-checks.ts'
 import type { ExplainStep } from '../../diagnostics/explain-response.ts'
 import type { ClusterOverview, ServiceStatusRow, StatusResponse } from '../../diagnostics/status-response.ts'
+import type { SpeakerStanding } from '../../findings/speaker-standing.ts'
 import type { ConfigModel } from '../../model/config/config-model.ts'
 import type { ConfigurationState } from '../../model/configuration-state.ts'
 import type { Pool } from '../../model/pool/pool.ts'
@@ -32,7 +33,11 @@ export type DiagnosticsFeature = FeatureChecks &
     /** Returns steps that apply only to an announced Service. They follow the step about its Pods. */
     explainAnnounced?(explained: ExplainedService): readonly ExplainStep[]
     /** Returns steps about a node that can announce on Layer 2. `state` is its speaker's report. */
-    explainLayer2Node?(state: ConfigurationState, flags?: SpeakerFlags): readonly ExplainStep[]
+    explainLayer2Node?(
+      state: ConfigurationState,
+      standing: SpeakerStanding | undefined,
+      pod: SpeakerPod | undefined,
+    ): readonly ExplainStep[]
     /** Returns steps about a node that can announce at all. They follow those about Layer 2. */
     explainNode?(state: ConfigurationState, view: StatusSources['view']): readonly ExplainStep[]
     /** Returns steps about a pool. `ads` are its advertisements. */

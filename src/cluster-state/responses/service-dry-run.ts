@@ -5,7 +5,6 @@
  */
 
 import { formatStaleConfigCause } from '../../daemon/stale-config-messages.ts'
-import type { RunningSpeakers } from '../../diagnostics/cluster-facts.ts'
 import { applyObjectEdit, type ObjectEdit } from '../../diagnostics/suggested-object-edit.ts'
 import type { AllocationError } from '../../ipam/allocation-error.ts'
 import { parseAllocationRequest } from '../../ipam/allocation-request.ts'
@@ -17,15 +16,14 @@ import { getStatusAddresses } from '../../ipam/service-address-index.ts'
 import { getObjectKey, type KubeObject } from '../../lib/kube-object.ts'
 import { TimeSlicer } from '../../lib/time-slicer.ts'
 import type { ConfigModel } from '../../model/config/config-model.ts'
-import { isNodeDrained, type Node } from '../../model/node/node.ts'
 import type { Endpoint } from '../../model/service/endpoint-slice.ts'
 import { parseService, type Service } from '../../model/service/service.ts'
 import { parseIp } from '../../net/ip.ts'
 import { planBgp } from '../../plan/bgp.ts'
 import { planL2ForAllNodes } from '../../plan/l2.ts'
-import { deriveLastResortState } from '../../plan/last-resort.ts'
 import type { ClusterState } from '../../plan/planner-input.ts'
 import type { ClusterView } from '../cluster-view.ts'
+import { buildPublishedClusterState, type PublishedSpeakers } from '../published-cluster-state.ts'
 
 /** Input of a dry run: the Service to evaluate, the cached objects, and data fetched from the API server. */
 export type DryRunInput = Readonly<{
@@ -33,8 +31,7 @@ export type DryRunInput = Readonly<{
   /** The Service to evaluate, as `namespace/name`. */
   key: string
   endpoints: readonly Endpoint[]
-  /** The nodes with a running speaker, or null to assume one on every reachable node. */
-  speakers: RunningSpeakers | null
+  speakers: PublishedSpeakers
 }>
 
 export type DryRunResult = Readonly<{
@@ -118,7 +115,7 @@ export class ServiceDryRunner {
     if (displaced) recordAllocation(table, displaced.service)
 
     const allocatedService = { ...service, ingress: (allocation?.ips ?? []).map((ip) => ({ ip })) }
-    const announcer = findAnnouncer(allocatedService, endpoints, buildAnnouncementPlannerInput(model, speakers))
+    const announcer = findAnnouncer(allocatedService, endpoints, buildPublishedClusterState(model, speakers))
     return { service: allocatedService, error, announcer, model, table }
   }
 }
@@ -188,54 +185,6 @@ function applyConfigEdits(
   const others = [...changed.values()].filter(({ kind }) => kind !== 'Service')
   if (others.length === 0) return configuration.model
   return configuration.previewMerge(others).model
-}
-
-/**
- * Builds the cluster state for the announcement planner. `speakers` lists the nodes with a running speaker; null
- * assumes one on every reachable node.
- */
-export function buildAnnouncementPlannerInput(
-  model: ConfigModel,
-  speakers: RunningSpeakers | null = null,
-): ClusterState {
-  const available = model.nodes
-    .values()
-    .filter(({ name, isUnreachable }) => !isUnreachable && (speakers?.has(name) ?? true))
-  const drained = model.nodes.values().filter((node) => isNodeDrained(node, getDrainOnCordonPolicy(node, speakers)))
-  const running = [...(speakers ?? [])]
-
-  // The flag is the same on all speakers.
-  const [firstSpeaker] = speakers?.values() ?? []
-  const ignoreExcludeLabel = firstSpeaker?.ignoreExcludeLabel ?? null
-
-  // Some speakers report that they ignore their node's NotReady condition. The planner must treat those nodes as ready.
-  const getReadyState = (node: string) => ({
-    ...deriveLastResortState(model.nodes.get(node), ignoreExcludeLabel),
-    isNotReady: false,
-  })
-  const ignoringNotReady = running.filter(([, { links }]) => links?.notReadyIgnored)
-
-  return {
-    model,
-    speakers: new Set(available.map(({ name }) => name)),
-    interfaces: new Map(),
-    ignoreExcludeLabel,
-    lastResort: new Map(ignoringNotReady.map(([node]) => [node, getReadyState(node)])),
-    hasLegacySpeaker: running.some(([, { isUpstream }]) => isUpstream),
-    treatsTerminatingAsReady: running.some(([, { treatsTerminatingAsReady }]) => treatsTerminatingAsReady),
-    drained: new Set(drained.map(({ name }) => name)),
-  }
-}
-
-/**
- * Returns whether the node's speaker moves its announcements to other nodes when the node is cordoned
- * (--drain-on-cordon).
- */
-export function getDrainOnCordonPolicy(
-  { name }: Pick<Node, 'name'>,
-  speakers: RunningSpeakers | null,
-): Readonly<{ onCordon: boolean }> {
-  return { onCordon: speakers?.get(name)?.drainsOnCordon ?? false }
 }
 
 function findAnnouncer(service: Service, endpoints: readonly Endpoint[], clusterState: ClusterState): string | null {

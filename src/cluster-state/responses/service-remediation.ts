@@ -23,7 +23,6 @@ import { endSentence } from '../../lib/sentences.ts'
 import type { ConfigModel } from '../../model/config/config-model.ts'
 import { checkServiceHasAdvertisement, listPoolAdvertisements } from '../../plan/not-announced-reason.ts'
 import { type ClusterView, findLostNodes } from '../cluster-view.ts'
-import { buildAnnouncementPlannerInput } from './service-dry-run.ts'
 
 /**
  * Returns, by Service, the report from which the leader has built the Announced condition. The selection follows the
@@ -41,7 +40,6 @@ export function selectNotAnnouncedEntries(
   if (!model) return selected
 
   const reports = Map.groupBy(listLiveReports(model, cluster), ([key]) => key)
-  const clusterState = buildAnnouncementPlannerInput(model)
   const hasConfigError = staleParts.some(({ part }) => part !== 'pools')
 
   for (const { service, current } of view.services.values()) {
@@ -51,7 +49,7 @@ export function selectNotAnnouncedEntries(
     // With a configuration error, the condition names that error instead.
     if (hasConfigError && (code === 'noMatchingAdvertisement' || code === 'noPeer')) continue
 
-    const unadvertised = checkServiceHasAdvertisement({ ...service, placeholders: ENTRY_PLACEHOLDERS }, clusterState)
+    const unadvertised = checkServiceHasAdvertisement({ ...service, placeholders: ENTRY_PLACEHOLDERS }, { model })
     const candidates = unadvertised
       ? [toNotAnnouncedEntry(unadvertised)]
       : (reports.get(service.key) ?? []).map(([, entry]) => entry)

@@ -7,15 +7,16 @@
 
 import { formatCommunity } from '../../bgp/format.ts'
 import type { BgpRoute } from '../../bgp/route.ts'
-import type { ClusterView } from '../../cluster-state/cluster-view.ts'
 import type { ConfigModel } from '../../model/config/config-model.ts'
-import { listDrainedNodes, type Node } from '../../model/node/node.ts'
+import type { Node } from '../../model/node/node.ts'
 import { isIbgpPeer, type Peer } from '../../model/peer/peer.ts'
 import type { Service } from '../../model/service/service.ts'
 import { formatIp } from '../../net/ip.ts'
 import { formatCidr } from '../../net/prefix.ts'
 import { type PeerRoute, planBgp } from '../../plan/bgp.ts'
+import type { ClusterState } from '../../plan/planner-input.ts'
 import type { RouteEntry } from '../../server/peers-schema.ts'
+import type { ControllerView } from '../controller.ts'
 
 /**
  * Yields the planned BGP routes of each Service and node, or none without a valid configuration. Routes for the same
@@ -24,23 +25,20 @@ import type { RouteEntry } from '../../server/peers-schema.ts'
 export function* listPlannedRoutes({
   configuration,
   services,
-}: Pick<ClusterView, 'configuration' | 'services'>): Generator<Required<RouteEntry>> {
+  standings,
+}: Pick<ControllerView, 'configuration' | 'services' | 'standings'>): Generator<Required<RouteEntry>> {
   const { model } = configuration
   if (!model || model.peers.length === 0) return
 
+  const clusterState = standings.getClusterState(model)
   for (const { service, readable } of services.values()) {
-    if (readable) yield* listServiceRoutes(service, model)
+    if (readable) yield* listServiceRoutes(service, clusterState)
   }
 }
 
-function* listServiceRoutes(service: Service, model: ConfigModel): Generator<Required<RouteEntry>> {
-  const clusterState = {
-    model,
-    speakers: new Set(model.nodes.keys()),
-    interfaces: new Map(),
-    ignoreExcludeLabel: null,
-    drained: listDrainedNodes(model.nodes),
-  }
+function* listServiceRoutes(service: Service, clusterState: ClusterState): Generator<Required<RouteEntry>> {
+  const { model } = clusterState
+
   // With policy Cluster, a single endpoint on any node is enough.
   const served: Service = { ...service, externalTrafficPolicy: 'Cluster' }
   const endpoints = [{ nodeName: null, canServe: true, addresses: 1 }]

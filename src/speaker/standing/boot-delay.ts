@@ -7,6 +7,7 @@ import { createFinding, type Finding } from '../../findings/finding.ts'
 import type { Clock, Timer } from '../../lib/clock.ts'
 import type { Log } from '../../lib/log.ts'
 import { formatTime } from '../../lib/time-format.ts'
+import type { PlannedService } from '../announce-decision-observer.ts'
 import type { SilentLinkDetector } from '../membership/silent-link.ts'
 import type { SpeakerList } from '../membership/speaker-list.ts'
 
@@ -87,13 +88,19 @@ export class BootDelay {
     if (!this.#timer) return
 
     // On a silent link, this node cannot tell whether there are other speakers.
-    const { node, speakerList, silentLink, log } = this.#options
+    const { speakerList, silentLink } = this.#options
     const isOnlySpeaker = speakerList.view()?.speakers.size === 1 && !silentLink.hasStartedApart
-    if (isOnlySpeaker) {
-      this.#end()
-      return
-    }
+    if (isOnlySpeaker) this.#end()
+  }
 
+  /** Reports the delay once it has left a Service to another node. It may never do so, as beside MetalLB's speakers. */
+  onPlanned({ l2, bgp }: PlannedService): void {
+    if (!this.#timer || this.#findings.length > 0) return
+
+    const reasons = [l2?.announce ? undefined : l2?.rankReason, bgp?.rankReason]
+    if (!reasons.some((reason) => reason?.code === 'bootDelay')) return
+
+    const { node, log } = this.#options
     const message = `Node ${node} has just booted, and waits for its Pod network until ${formatTime(this.#endMs)}. Meanwhile, it announces only what no other node can.`
     log.info(message, { code: 'bootDelay' })
     this.#report([createFinding('bootDelay', message)])

@@ -90,6 +90,7 @@ export class MembershipCoordinator implements SpeakerMembership {
   onPlanned(planned: PlannedService): void {
     this.#options.health.checks.onPlanned(planned)
     this.failback?.onPlanned(planned)
+    this.bootDelay?.onPlanned(planned)
   }
 
   onAllPlanned(): void {

@@ -24,6 +24,7 @@ import { checkGossipPort } from '../node-checks/gossip-port-check.ts'
 import { startLinkHealthChecks } from '../node-checks/link-health.ts'
 import { NodeCheckRunner } from '../node-checks/runner.ts'
 import { buildLayer2InterfacesStatus } from './layer2-interfaces.ts'
+import { reportStanding } from './standing-reporter.ts'
 import { SpeakerStatusReporter } from './status-reporter.ts'
 
 type ReporterDeps = DaemonKubeClient &
@@ -174,6 +175,8 @@ function createStatusReporter(
   }
   links.onChange(reportInterfaces)
   reportInterfaces()
+
+  reportStanding(membership?.speakerList, reporter.state, flags)
 
   return reporter
 }

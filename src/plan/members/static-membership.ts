@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Derives the set of speakers from the Nodes when the memberlist is disabled. */
-import type { ConfigModel } from '../model/config/config-model.ts'
-import { listDrainedNodes } from '../model/node/node.ts'
-import type { ClusterState } from '../plan/planner-input.ts'
+import type { ConfigModel } from '../../model/config/config-model.ts'
+import { listDrainedNodes } from '../../model/node/node.ts'
+import type { ClusterState } from '../planner-input.ts'
 
 /** The subset of the speaker's options that the static member view needs. */
 type LocalSettings = Readonly<{ node: string; drainOnCordon: boolean; l2Disabled?: boolean; prefersReady?: boolean }>
