@@ -3,6 +3,7 @@
  * Provides a plausible cluster in an in-memory API server, with the status that its daemons would write. The real
  * diagnostics read it, for the layout tests of the web UI and for the README's screenshot.
  */
+import { buildDataPathReport, buildDataPathStatus } from '../../../../src/features/data-path-probe/report.ts'
 import { buildNodeAssignedAnnotations } from '../../../../src/findings/node-assigned-event.ts'
 import { createPoolExhaustedError } from '../../../../src/ipam/allocation-error.ts'
 import { ADDRESS_ASSIGNED_CONDITION, ANNOUNCED_CONDITION } from '../../../../src/ipam/service-status.ts'
@@ -116,6 +117,29 @@ export function createPowerCutCluster(): FakeCommandContext {
   for (const node of ['node-1', 'node-2']) {
     api.patch(resources.CONFIGURATION_STATES, { namespace: NAMESPACE, name: `speaker-${node}` }, { status })
   }
+  return context
+}
+
+/**
+ * Returns a cluster of 53 Services with two further problems. The 30 Services crowd/app-N wait for the full pool, and
+ * the probes of monitoring/grafana, which node-3 announces, time out.
+ */
+export function createTroubledCluster(): FakeCommandContext {
+  const context = createExampleCluster(23)
+  const pending = SERVICES.filter(({ ips }) => ips.length === 0)
+  for (let index = 0; index < 30; index++) {
+    for (const service of pending) putService(context, { ...service, key: `crowd/app-${index}` })
+  }
+
+  const nowMs = context.clock.wallMs()
+  const target = { service: 'monitoring/grafana', address: '10.0.0.128', port: 80, protocol: 'layer2' } as const
+  const result = { ...target, node: 'node-3', outcome: 'timeout', probedAtMs: nowMs } as const
+  const status = { dataPath: buildDataPathStatus(buildDataPathReport([result], nowMs)) }
+  context.cluster.api.patch(
+    resources.CONFIGURATION_STATES,
+    { namespace: NAMESPACE, name: 'speaker-node-2' },
+    { status },
+  )
   return context
 }
 

@@ -102,7 +102,8 @@ export async function createAnnouncedServices(server: ApiServer): Promise<void> 
 
 type Announcement = Readonly<{ name: string; node: string; peers: readonly string[] }>
 
-async function recordAnnouncement(client: ApiClient, { name, node, peers }: Announcement): Promise<void> {
+/** Writes the status object and the Event with which a speaker reports that it announces a Service. */
+export async function recordAnnouncement(client: ApiClient, { name, node, peers }: Announcement): Promise<void> {
   const isBgp = peers.length > 0
   const labels = { 'metallb.io/node': node, 'metallb.io/service-name': name, 'metallb.io/service-namespace': 'default' }
   const kind = isBgp ? 'ServiceBGPStatus' : 'ServiceL2Status'

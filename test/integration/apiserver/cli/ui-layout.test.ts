@@ -11,8 +11,10 @@ import { after, before, type TestContext, test } from 'node:test'
 import { pathToFileURL } from 'node:url'
 import { type Browser, chromium, type Page } from 'playwright-core'
 import { runUiExport } from '../../../../src/cli/export-ui-snapshot.ts'
+import { ENDPOINT_SLICES } from '../../../../src/kube/api-resources.ts'
+import { sleep } from '../../../../src/lib/clock.ts'
 import { buildWebUi } from '../../../../tools/build/build-ui.ts'
-import { createExampleCluster, createPowerCutCluster, LONG_NAME } from './ui-example-cluster.ts'
+import { createExampleCluster, createPowerCutCluster, createTroubledCluster, LONG_NAME } from './ui-example-cluster.ts'
 
 const DIRECTORY = join(import.meta.dirname, '../../../../build/test/page')
 const AXE = readFileSync(createRequire(import.meta.url).resolve('axe-core/axe.min.js'), 'utf8')
@@ -28,16 +30,25 @@ const FIND_CLIPPED = `[...document.querySelectorAll('main *:not(svg, path)')]
   .map((element) => element.textContent)`
 let browser: Browser
 
-/** The example cluster with this number of Services, or the one with a dead node. */
-type Example = number | 'power-cut'
+/** Returns the troubled cluster behind an API server that needs 5 s to list the endpoints of a Service. */
+function createSlowCluster() {
+  const context = createTroubledCluster()
+  context.cluster.api.intercept({ resource: ENDPOINT_SLICES.plural }, () => sleep(context.clock, 5000))
+  return context
+}
+
+const NAMED_EXAMPLES = { 'power-cut': createPowerCutCluster, troubled: createTroubledCluster, slow: createSlowCluster }
+
+/** The example cluster with this number of Services, or a named one. */
+type Example = number | keyof typeof NAMED_EXAMPLES
 
 const getExportPath = (services: Example) => join(DIRECTORY, `${services}-services.html`)
 
 before(async () => {
   await buildWebUi()
   mkdirSync(DIRECTORY, { recursive: true })
-  for (const services of [5, 7, 500, 'power-cut'] as const) {
-    const context = services === 'power-cut' ? createPowerCutCluster() : createExampleCluster(services)
+  for (const services of [5, 7, 500, 'power-cut', 'troubled', 'slow'] as const) {
+    const context = typeof services === 'string' ? NAMED_EXAMPLES[services]() : createExampleCluster(services)
     assert.equal(await context.run(() => runUiExport(context, { output: getExportPath(services) })), 0, context.stderr)
   }
   // CI runs as root, where Chromium has no sandbox.
@@ -168,7 +179,7 @@ test('the UI shows the advice for each kind of problem, and no command that only
 
 test('the UI copies a suggested fix from an exported file, and selects it if there is no clipboard', async (t) => {
   const page = await openPage(t, { services: 5 })
-  await page.getByRole('link', { name: 'Explain the Service' }).click()
+  await page.getByRole('link', { name: 'Explain vpn/wireguard' }).click()
   await page.getByRole('heading', { name: 'Suggested fix' }).waitFor()
   const command = await page.locator('.problem pre code').innerText()
   assert.match(command, /^kubectl patch /)
@@ -179,4 +190,108 @@ test('the UI copies a suggested fix from an exported file, and selects it if the
   await page.evaluate('delete Navigator.prototype.clipboard')
   await page.getByRole('button', { name: 'Copied' }).click()
   assert.equal(await page.evaluate('getSelection().toString()'), command)
+})
+
+/** Follows each link that matches `selector`, and returns how many there are and which lead to no explanation. */
+async function followLinks(page: Page, selector: string): Promise<Readonly<{ count: number; unexplained: string[] }>> {
+  return await page.evaluate(`(async () => {
+    const hashes = new Set(Array.from(document.querySelectorAll(${JSON.stringify(selector)}), ({ hash }) => hash))
+    const unexplained = []
+    for (const hash of hashes) {
+      location.hash = hash
+      await new Promise((resolve) => addEventListener('hashchange', () => setTimeout(resolve), { once: true }))
+      if (!document.querySelector('#answer .verdict:not(.bad)')) unexplained.push(hash)
+    }
+    return { count: hashes.size, unexplained }
+  })()`)
+}
+
+test('a snapshot of 53 Services explains each of them, and every node, pool and router', async (t) => {
+  const page = await openPage(t, { services: 'troubled' })
+
+  assert.deepEqual(await followLinks(page, 'main a'), { count: 53 + 3 + 4 + 2, unexplained: [] })
+  assert.doesNotMatch(await page.locator('header').innerText(), /leaves out/)
+})
+
+test('a snapshot of 500 Services explains all but the healthy Services, and says so', async (t) => {
+  const page = await openPage(t, { services: 500 })
+
+  const selector = '#service-list .bad, #map a:not([href^="#service"]), #pools h3 a'
+  assert.deepEqual(await followLinks(page, selector), { count: 3 + 3 + 4 + 2, unexplained: [] })
+  assert.match(await page.locator('header').innerText(), /leaves out the details of 49\d healthy Services\./)
+
+  await page.locator('#service-list a', { hasText: LONG_NAME }).click()
+  await page.locator('#answer').getByText('This snapshot has no details').waitFor()
+})
+
+test('a snapshot that runs out of time says so, and still shows the problem of each Service', async (t) => {
+  const page = await openPage(t, { services: 'slow', hash: '#service/vpn/wireguard' })
+  await page.screenshot({ path: join(DIRECTORY, 'incomplete.png') })
+
+  assert.match(await page.locator('header').innerText(), /leaves out the details of .*\d+ objects beyond/)
+  assert.match(await page.locator('#answer').innerText(), /This snapshot has no details.*Pool public is full/s)
+})
+
+test('the UI finds Services by their state', async (t) => {
+  const page = await openPage(t, { services: 'troubled' })
+  const find = async (query: string, selector = '.name') => {
+    await page.getByRole('searchbox').fill(query)
+    return await page.locator(`#service-list ${selector}`).allTextContents()
+  }
+
+  assert.equal((await find('pending')).length, 31)
+  assert.deepEqual(await find('not announced'), ['team-0/app-0', 'team-1/app-1'])
+  assert.equal((await find('announced')).length, 20)
+  assert.deepEqual(await find('announced', '.bad .name'), ['monitoring/grafana'])
+})
+
+test('the UI ranks an exact address above a longer one whose Service is listed earlier', async (t) => {
+  const page = await openPage(t, { services: 500 })
+  await page.getByRole('searchbox').fill('10.64.1.10')
+
+  const addresses = await page.locator('#service-list .number:first-child').allTextContents()
+  assert.equal(addresses.length, 11)
+  assert.equal(addresses[0], '10.64.1.10')
+})
+
+test("the UI names the holders of a pool's addresses, and unfolds the lists that it shortens", async (t) => {
+  const page = await openPage(t, { services: 'troubled' })
+  assert.match(await page.locator('#pool-list').innerText(), /203\.0\.113\.11\s+mail\/postfix/)
+
+  const affected = page.locator('.problem', { hasText: 'Pool public is full' })
+  await affected.getByText('25 more').click()
+  assert.equal(await affected.getByRole('link', { name: /^Service / }).count(), 31)
+
+  await page.locator('#pools').getByRole('link', { name: 'tenants', exact: true }).click()
+  await page.locator('#answer').getByText('All 15 Services').click()
+  assert.equal(await page.locator('#answer .row:visible').count(), 15)
+  await page.screenshot({ path: join(DIRECTORY, 'pool.png'), fullPage: true })
+})
+
+test('the UI names the announcer of an unhealthy Service in its row and its headline', async (t) => {
+  const page = await openPage(t, { services: 'troubled', hash: '#service/monitoring/grafana' })
+  await page.screenshot({ path: join(DIRECTORY, 'unreachable.png') })
+
+  assert.match((await page.locator('.row.bad[aria-current]').textContent()) ?? '', /node-3/)
+  assert.match(await page.locator('#answer .verdict').innerText(), /may not get through.*node-3/)
+})
+
+test("the UI separates a Service's state from its problem in the panel of a node", async (t) => {
+  const page = await openPage(t, { services: 'troubled', hash: '#node/node-3' })
+
+  const fact = page.locator('.facts li', { hasText: 'monitoring/grafana' })
+  assert.match(await fact.innerText(), /10\.0\.0\.128, unreachable\. [A-Z]/)
+})
+
+test('the UI scrolls to the row of a linked Service, names it in the title, and leaves it with Escape', async (t) => {
+  const page = await openPage(t, { services: 500, hash: '#service/team-7/app-7' })
+  const list = await page.locator('#service-list').boundingBox()
+  const row = await page.locator('.row[aria-current]').boundingBox()
+  assert.ok(list && row && row.y >= list.y && row.y + row.height <= list.y + list.height, JSON.stringify({ list, row }))
+  assert.equal(await page.title(), 'Service team-7/app-7 · metallb-ts')
+
+  await page.keyboard.press('Escape')
+
+  await page.getByRole('heading', { name: 'Cluster', exact: true }).waitFor()
+  assert.equal(await page.title(), 'metallb-ts')
 })

@@ -12,6 +12,7 @@ import { dirname, join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { text } from 'node:stream/consumers'
 import { after, before, test } from 'node:test'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { pathToFileURL } from 'node:url'
 import { type Browser, chromium, type Page } from 'playwright-core'
 import { ROLLOUT_GRACE_MS } from '../../../../src/diagnostics/rollout.ts'
@@ -19,11 +20,17 @@ import { asRecord } from '../../../../src/lib/unstructured.ts'
 import { buildWebUi } from '../../../../tools/build/build-ui.ts'
 import { type ApiServer, startApiServer } from '../../../framework/apiserver/api-server.ts'
 import { LAUNCHER, type MetallbProcess } from '../../../framework/apiserver/metallb-process.ts'
-import { buildService } from '../../../framework/apiserver/object-builders.ts'
+import { buildMetallbObject, buildService } from '../../../framework/apiserver/object-builders.ts'
 import { eventually } from '../../../framework/netns/poll.ts'
 import { normalizeCpuMs } from '../../../fuzz/cpu-budget.ts'
 import { NAMESPACE_FLAGS, startController, waitForAddress } from '../controller/controller-fixture.ts'
-import { configureUiCluster, createAnnouncedServices, writeSpeakerConditions, XSS_PAYLOAD } from './ui-fixture.ts'
+import {
+  configureUiCluster,
+  createAnnouncedServices,
+  recordAnnouncement,
+  writeSpeakerConditions,
+  XSS_PAYLOAD,
+} from './ui-fixture.ts'
 
 const PORT = 17_480
 const SCREENSHOT_DIRECTORY = join(import.meta.dirname, '../../../../build/test/page')
@@ -142,7 +149,7 @@ test('the UI shows a new Service without a reload, in the list and among the add
     .first()
     .waitFor()
   await server.client.create(buildService('young'))
-  await page.locator('.addresses a[title="default/young"]').waitFor()
+  await page.locator('.addresses a', { hasText: 'default/young' }).waitFor()
   await page
     .getByText(/^The next free addresses are /)
     .first()
@@ -175,7 +182,7 @@ test('the UI never renders text from the cluster as HTML', async () => {
   await page.locator('#answer .problem', { hasText: '<img' }).waitFor()
   assert.ok((await page.locator('#answer').innerText()).includes(XSS_PAYLOAD.slice(0, 10)))
   assert.equal(await page.locator('img').count(), 0)
-  assert.equal(await page.title(), 'metallb-ts')
+  assert.equal(await page.title(), 'Service default/hostile · metallb-ts')
   await page.close()
 })
 
@@ -192,6 +199,124 @@ test('the UI lets the keyboard select a Service and keeps the focus when the dat
     .first()
     .waitFor()
   assert.equal(await page.evaluate("document.activeElement?.getAttribute('href')"), '#service/default/hostile')
+  await page.close()
+})
+
+test("the UI's panel names a new announcer as soon as the list does, even if explanations are slow", async () => {
+  const page = await openPage(`${uiUrl}#service/default/mail`)
+  const headline = page.locator('#answer .verdict')
+  await headline.filter({ hasText: 'announced by worker-3' }).waitFor()
+  await page.route('**/api/v1/explain?*', (route) => sleep(500).then(() => route.continue()))
+
+  await recordAnnouncement(server.client, { name: 'mail', node: 'worker-1', peers: [] })
+  await server.client.delete(buildMetallbObject('ServiceL2Status', 'l2-mail-worker-3', {}))
+
+  await page.locator('#service-list [aria-current]', { hasText: 'worker-1', hasNotText: 'worker-3' }).waitFor()
+  assert.match(await headline.innerText(), /announced by worker-1,/)
+  await page.unrouteAll({ behavior: 'wait' })
+  await page.close()
+})
+
+/** Opens the UI with a status that the test can edit, and with a clock that it can advance. */
+async function openControlledPage(hash: string) {
+  const status = { ...asRecord(await (await fetch(`${uiUrl}api/v1/status`)).json()) }
+  // Failed requests are intended here, so errors in the console are not checked.
+  const page = await browser.newPage()
+  page.setDefaultTimeout(5000)
+  page.on('pageerror', (error) => assert.fail(error))
+  await page.clock.install()
+  await page.route('**/api/v1/status', (route) => route.fulfill({ json: { ...status, at: new Date().toISOString() } }))
+  await page.goto(uiUrl + hash)
+  await page.locator('#move-list p').waitFor()
+  return { page, status }
+}
+
+test('the UI does not request an explanation with each poll while the status stays the same', async () => {
+  const { page } = await openControlledPage('#node/worker-1')
+  await page.locator('#answer .verdict').waitFor()
+  const urls: string[] = []
+  page.on('request', (sent) => urls.push(sent.url()))
+
+  await eventually(async () => {
+    await page.clock.fastForward(500)
+    assert.ok(urls.length >= 2)
+  })
+
+  assert.deepEqual([...new Set(urls)], [`${uiUrl}api/v1/status`])
+  await page.close()
+})
+
+test("the UI's panel shows the error of its own request as text instead of an old explanation, and recovers", async () => {
+  const { page } = await openControlledPage('#service/default/web')
+  const panel = page.locator('#answer-text')
+  await panel.getByText('announced by worker-1').waitFor()
+
+  await page.route('**/api/v1/explain?*', (route) => route.fulfill({ status: 503, body: `no ${XSS_PAYLOAD}` }))
+  await page.clock.fastForward(10_000)
+  await panel.getByText(XSS_PAYLOAD).waitFor()
+  assert.doesNotMatch(await panel.innerText(), /announced by/)
+  assert.equal(await page.locator('img').count(), 0)
+
+  await page.route('**/api/v1/explain?*', (route) => route.abort())
+  await page.locator('#service-list a', { hasText: 'default/api' }).click()
+  await panel.getByText('does not answer').waitFor()
+
+  await page.unroute('**/api/v1/explain?*')
+  await page.clock.fastForward(2000)
+  await panel.getByText('announced by worker-2').waitFor()
+  await page.close()
+})
+
+test("the UI's panel says that a link names an unknown kind or a missing Service", async () => {
+  const { page } = await openControlledPage('#foo/web')
+  await page.locator('#answer').getByText('The link must name one of these kinds').waitFor()
+
+  await page.goto(`${uiUrl}#service/default/deleted`)
+  await page.locator('#answer').getByText('There is no Service').waitFor()
+  await page.close()
+})
+
+test("the UI's panel keeps the focus, the selected text and an open section when a problem appears above them", async () => {
+  const { page } = await openControlledPage('#service/default/late')
+  await page.getByText('More about poolExhausted').click()
+  await page.evaluate(`{
+    const command = document.querySelector('#answer pre code').firstChild
+    getSelection().setBaseAndExtent(command, 0, command, 13)
+  }`)
+
+  const explanation = asRecord(await (await fetch(`${uiUrl}api/v1/explain?kind=service&name=default/late`)).json())
+  const added = {
+    code: 'speakerMissing',
+    severity: 'error',
+    group: 'nodes',
+    message: 'A new problem. Fix it.',
+    fix: '',
+  }
+  const findings = [added, explanation['findings']].flat()
+  await page.route('**/api/v1/explain?*', (route) => route.fulfill({ json: { ...explanation, findings } }))
+  await page.clock.fastForward(10_000)
+  await page.locator('.problem').first().getByText('A new problem').waitFor()
+
+  assert.equal(await page.evaluate('getSelection().toString()'), 'kubectl patch')
+  assert.deepEqual(await page.locator('#answer :focus').allInnerTexts(), ['More about poolExhausted'])
+  assert.deepEqual(await page.locator('#answer [open] > summary').allInnerTexts(), ['More about poolExhausted'])
+  await page.close()
+})
+
+test('the UI offers to explain a Service in the overview, but not in the panel of one that shares its problem', async () => {
+  const page = await openPage(uiUrl)
+  const link = page.locator('.problem', { hasText: 'Pool edge is full' }).getByRole('link', { name: /^Explain/ })
+  await link.waitFor()
+
+  // Without a suggested fix, the panel shows the problem as the overview does.
+  await page.route('**/api/v1/explain?*', async (route) => {
+    await route.fulfill({ json: { ...asRecord(await (await route.fetch()).json()), remediation: null } })
+  })
+  await page.goto(`${uiUrl}#service/default/latest`)
+  await page.locator('#answer .verdict', { hasText: 'has no address' }).waitFor()
+
+  assert.equal(await page.locator('.problem', { hasText: 'Pool edge is full' }).count(), 1)
+  assert.equal(await link.count(), 0)
   await page.close()
 })
 
