@@ -10,32 +10,49 @@ import {
   formatForwardingSummary,
   formatL2ProbeSummary,
   formatServiceNotes,
+  isServiceUnhealthy,
+  type ServiceStatusRow,
   type StatusResponse,
   type UiStatusResponse,
 } from '../diagnostics/status-response.ts'
 import { capitalize, endSentence } from '../lib/sentences.ts'
 import { formatTime } from '../lib/time-format.ts'
-import { createElement, createMutedParagraph, type DomChild } from './dom.ts'
+import { formatList } from '../model/message-format.ts'
+import { createElement, createFold, createMutedParagraph, type DomChild } from './dom.ts'
 import { renderProblemList } from './problem-list.ts'
+import { renderServiceList } from './service-list.ts'
 
 const MARKS = { good: '✓', bad: '✕', plain: '·' } as const
 
 /**
  * Renders an `explain` response in the detail panel: the result, related findings, suggested fix, reasoning and
- * history.
+ * history. `rows` are the Services of the object, of which the response lists only a few.
  */
-export function renderExplanationPanel(response: ExplainResponse, codeDocs: CodeDocs): readonly DomChild[] {
+export function renderExplanationPanel(
+  response: ExplainResponse,
+  rows: readonly ServiceStatusRow[],
+  codeDocs: CodeDocs,
+): readonly DomChild[] {
   const { summary, headline = summary, isUnhealthy, code, since, steps, findings, remediation, history } = response
   const historyFacts = history.map(({ at, message }) => buildFact('note', message, formatTime(at)))
   const limits = steps.filter(({ isLimit }) => isLimit).flatMap(({ facts }) => facts.map(({ text }) => text))
   // For a healthy Service, `since` is the age of its address, and not that of the announcement in the headline.
   const showsSince = since !== null && isUnhealthy && code !== null
 
+  // Only the headline of a healthy Service names its announcers.
+  const isServiceSelected = response.kind === 'service'
+  const announcers = isServiceSelected ? rows.filter(isServiceUnhealthy).flatMap((row) => row.announcers ?? []) : []
+  const nodes = [...new Set(announcers.map(({ node }) => node))]
+  const announcerText = nodes.length > 0 ? ` Announced by ${formatList(nodes)}.` : ''
+
   return [
-    createElement('p', { class: 'verdict' }, endSentence(capitalize(headline))),
+    createElement('p', { class: 'verdict' }, endSentence(capitalize(headline)), announcerText),
     showsSince ? createMutedParagraph(`Since ${formatTime(since)}`) : '',
-    ...renderProblemList(findings, codeDocs, remediation),
+    ...renderProblemList(findings, codeDocs, { remediation, isServiceSelected }),
     ...steps.filter(({ isLimit }) => !isLimit).flatMap(renderStep),
+    rows.length > 1
+      ? createFold(`All ${rows.length} Services`, [createElement('ul', {}, ...renderServiceList(rows))], 'rows')
+      : '',
     ...renderLimits(limits),
     ...(historyFacts.length > 0 ? renderStep({ title: 'History', facts: historyFacts }) : []),
   ]
@@ -45,7 +62,7 @@ function renderLimits(limits: readonly string[]): readonly DomChild[] {
   if (limits.length === 0) return []
 
   const items = limits.map((text) => createMutedParagraph(endSentence(capitalize(text))))
-  return [createElement('details', {}, createElement('summary', {}, 'What these checks cannot see'), ...items)]
+  return [createFold('What these checks cannot see', items)]
 }
 
 function getTone(ok: boolean | null): keyof typeof MARKS {

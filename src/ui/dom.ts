@@ -17,6 +17,11 @@ export function createMutedParagraph(text: string): HTMLElement {
   return createElement('p', { class: 'faint' }, text)
 }
 
+/** Creates a folded section. It stays open across redraws for as long as its `key` is the same. */
+export function createFold(title: string, children: readonly DomChild[], key = title): HTMLElement {
+  return createElement('details', {}, createElement('summary', { 'data-key': key }, title), ...children)
+}
+
 /** Creates an SVG element with the given attributes. Attributes with a null value are omitted. */
 export function createSvgElement(name: string, attributes: Attributes): SVGElement {
   return populate(document.createElementNS('http://www.w3.org/2000/svg', name), attributes, [])
@@ -40,27 +45,40 @@ export function requireElementById(id: string): HTMLElement {
 const lastRendered = new WeakMap<Element, string>()
 
 /**
- * Replaces the content of `container` if `data` has changed since the last call. Keyboard focus stays on the same link,
- * and unfolded sections stay open.
+ * Replaces the content of `container` if `data` has changed since the last call. The focus, the selected text and the
+ * unfolded sections are restored if the new content still has them.
  */
 export function redrawIfChanged(container: HTMLElement, data: unknown, draw: () => readonly DomChild[]): void {
   const text = JSON.stringify(data)
   if (lastRendered.get(container) === text) return
   lastRendered.set(container, text)
 
-  const active = document.activeElement
-  const focusedHref = active && container.contains(active) ? active.getAttribute('href') : null
-  const wereOpen = Array.from(container.querySelectorAll('details'), ({ open }) => open)
+  const selection = getSelection()
+  const { anchorNode, anchorOffset = 0, focusNode, focusOffset = 0 } = selection?.type === 'Range' ? selection : {}
+  const nodes = [document.activeElement, anchorNode, focusNode, ...container.querySelectorAll('[open] > summary')]
+  const finders = nodes.map((node) => trackNode(container, node))
 
   container.replaceChildren(...draw())
 
-  for (const [index, details] of container.querySelectorAll('details').entries()) {
-    details.open = wereOpen[index] ?? false
-  }
-  if (focusedHref !== null) findAnchorsByHref(focusedHref, container)[0]?.focus({ preventScroll: true })
+  const [focused, start, end, ...summaries] = finders.map((find) => find())
+  for (const summary of summaries) summary?.parentElement?.setAttribute('open', '')
+  if (focused instanceof HTMLElement) focused.focus({ preventScroll: true })
+  const wasSelectionReplaced = start !== anchorNode || end !== focusNode
+  if (wasSelectionReplaced && start && end) selection?.setBaseAndExtent(start, anchorOffset, end, focusOffset)
 }
 
-/** Returns the hyperlinks inside the web UI element `container` that have the given `href`. */
-export function findAnchorsByHref(href: string, container: ParentNode = document): readonly HTMLElement[] {
-  return [...container.querySelectorAll<HTMLElement>(`a[href="${CSS.escape(href)}"]`)]
+/** Returns a function that finds the node that has taken the place of `node` after a redraw of `container`. */
+function trackNode(container: Node, node?: Node | null): () => Node | null | undefined {
+  if (!node || !container.contains(node)) return () => node
+
+  const key = getNodeKey(node)
+  const listMatches = (parent: Node): Node[] =>
+    [...parent.childNodes].flatMap((child) => (getNodeKey(child) === key ? child : listMatches(child)))
+  const index = listMatches(container).indexOf(node)
+  return () => listMatches(container)[index]
+}
+
+function getNodeKey(node: Node): string {
+  const key = node instanceof Element ? (node.getAttribute('href') ?? node.getAttribute('data-key')) : null
+  return `${node.nodeName} ${key ?? node.textContent}`
 }

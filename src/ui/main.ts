@@ -5,7 +5,7 @@
  */
 
 import { computeExitStatus } from '../diagnostics/exit-status.ts'
-import type { ExplainResponse } from '../diagnostics/explain-response.ts'
+import { EXPLAINED_KINDS, type ExplainResponse } from '../diagnostics/explain-response.ts'
 import type { AnnouncerChangesResponse, StatusResponse, UiStatusResponse } from '../diagnostics/status-response.ts'
 import { formatVerdict } from '../diagnostics/verdict.ts'
 import type { AnnouncerChangeRow } from '../findings/node-assigned-event.ts'
@@ -17,22 +17,28 @@ import {
   createMutedParagraph,
   createSvgElement,
   type DomChild,
-  findAnchorsByHref,
   redrawIfChanged,
   requireElementById,
 } from './dom.ts'
 import { listRecentMoves, renderMoveList, renderRecentMoves } from './move-list.ts'
 import { listPoolAddresses } from './pool-addresses.ts'
 import { renderPoolList } from './pool-list.ts'
+import { renderProblemList } from './problem-list.ts'
 import { parseSelection, type UiSelection } from './selection.ts'
 import { filterServices, formatCount } from './service-labels.ts'
 import { renderServiceList } from './service-list.ts'
-import { buildTopology, type Topology, type TopologyEdge, type TopologyVertex } from './topology.ts'
+import {
+  buildTopology,
+  findSelectedServices,
+  type Topology,
+  type TopologyEdge,
+  type TopologyVertex,
+} from './topology.ts'
 
 const STATUS_POLL_INTERVAL_MS = 2000
 /**
  * Poll interval for moves and explanations, which are more expensive because they are read from Events or computed
- * on demand.
+ * on demand. An explanation is also requested whenever the status changes.
  */
 const DETAILS_POLL_INTERVAL_MS = 10_000
 const REQUEST_TIMEOUT_MS = 10_000
@@ -43,8 +49,9 @@ const OUTDATED_VERDICT = 'The current state is unknown; this page shows the last
 type SnapshotData = Readonly<{
   status: UiStatusResponse
   moves: AnnouncerChangesResponse
-  /** Explanations of unhealthy Services, by `namespace/name`. */
-  explanations: Readonly<Record<string, ExplainResponse>>
+  explanations: readonly ExplainResponse[]
+  /** Continues the sentence about the snapshot's time with what the snapshot leaves out. */
+  caveat: string
 }>
 
 /** The embedded snapshot, or null if the UI is served live. */
@@ -55,7 +62,9 @@ let status: UiStatusResponse | null = null
 let isOutdated = false
 /** Undefined until the first response, and null if the Events could not be read. */
 let moves: readonly AnnouncerChangeRow[] | null | undefined
-let currentExplanation: ExplainResponse | null = null
+/** The explanation of the selected object, the reason why there is none, or null until the first response. */
+let explanation: ExplainResponse | string | null = null
+let explanationRequests = 0
 let lastDetailsPollMs = Number.NEGATIVE_INFINITY
 
 function getCurrentSelection(): UiSelection {
@@ -94,35 +103,43 @@ function draw(): void {
 
   // Mark the links to the selected object, and no others.
   for (const link of document.querySelectorAll('a[aria-current]')) link.removeAttribute('aria-current')
-  const hasSelection = selection.kind !== ''
-  if (hasSelection) {
-    for (const link of findAnchorsByHref(location.hash)) link.setAttribute('aria-current', 'true')
-  }
+  const selectedLinks = selection.kind === '' ? [] : document.querySelectorAll(`a[href="${CSS.escape(location.hash)}"]`)
+  for (const link of selectedLinks) link.setAttribute('aria-current', 'true')
 }
 
 /** Draws the explanation of the selected object, or the overview of the cluster if nothing is selected. */
 function drawDetailPanel(currentStatus: UiStatusResponse, { kind, name }: UiSelection): void {
   const showsCluster = kind === ''
   const kindLabel = kind === 'peer' ? 'BGPPeer' : capitalize(kind)
-  requireElementById('answer-title').textContent = showsCluster ? 'Cluster' : `${kindLabel} ${name}`
+  const title = showsCluster ? 'Cluster' : `${kindLabel} ${name}`
+  redrawIfChanged(requireElementById('answer-title'), title, () => [title])
+  document.title = showsCluster ? 'metallb-ts' : `${title} · metallb-ts`
 
   const redraw = (data: unknown, render: () => readonly DomChild[]) =>
-    redrawIfChanged(requireElementById('answer-text'), [kind, name, data], render)
+    redrawIfChanged(requireElementById('answer-text'), [title, data], render)
+  const { codeDocs } = currentStatus
+  const shown = explanation
   if (showsCluster) {
     const data = pickClusterPanelData(currentStatus)
     redraw(data, () => renderClusterPanel(data))
+  } else if (shown === null) {
+    redraw(null, () => [createMutedParagraph('Loading…')])
+  } else if (typeof shown === 'string') {
+    // The status still says what is wrong with the object. The title of a Service, node or peer is also its label.
+    const findings = currentStatus.findings.filter(({ concerns }) => concerns?.some((label) => label === title))
+    redraw([shown, findings], () => [
+      createElement('p', { class: snapshot ? 'faint' : 'verdict bad' }, shown),
+      ...renderProblemList(findings, codeDocs, { isServiceSelected: kind === 'service' }),
+    ])
   } else {
-    // Exclude the response's timestamp, so that a redraw does not disturb a user who is reading or selecting text.
-    redraw({ ...currentExplanation, at: '' }, () => renderObjectPanel(currentStatus, { kind, name }))
+    const rows = findSelectedServices(currentStatus, { kind, name })
+    redraw([omitTime(shown), rows], () => renderExplanationPanel(shown, rows, codeDocs))
   }
 }
 
-function renderObjectPanel({ services, codeDocs }: UiStatusResponse, { kind, name }: UiSelection): readonly DomChild[] {
-  if (currentExplanation?.kind === kind && currentExplanation.name === name) {
-    return renderExplanationPanel(currentExplanation, codeDocs)
-  }
-  const row = services.find(({ service }) => kind === 'service' && service === name)
-  return [createMutedParagraph(snapshot ? row?.message || NOT_IN_SNAPSHOT : 'Loading…')]
+/** Serializes a response without its timestamp, so that responses with the same content are equal. */
+function omitTime(response: object | null): string {
+  return JSON.stringify({ ...response, at: '' })
 }
 
 function drawVerdict(currentStatus: StatusResponse): void {
@@ -137,65 +154,74 @@ function drawVerdict(currentStatus: StatusResponse): void {
   redrawIfChanged(summary, verdict, () => [verdict])
 }
 
-/** Fetches an endpoint from the CLI that serves the page. Returns null if the request fails or times out. */
-async function fetchApi<T>(endpoint: string): Promise<T | null> {
-  // The URL is relative, because the CLI serves the page below a secret path.
-  const url = `api/v1/${endpoint}`
-  const response = await fetch(url, { signal: AbortSignal.timeout(REQUEST_TIMEOUT_MS) }).catch(() => null)
-  if (!response?.ok) return null
-  return await response.json().catch(() => null)
+/** Fetches an endpoint from the CLI that serves the page. Returns an error message if the request fails or times out. */
+async function fetchApi<T>(endpoint: string): Promise<T | string> {
+  try {
+    // The URL is relative, because the CLI serves the page below a secret path.
+    const response = await fetch(`api/v1/${endpoint}`, { signal: AbortSignal.timeout(REQUEST_TIMEOUT_MS) })
+    return response.ok ? await response.json() : `The request failed: ${await response.text()}`
+  } catch {
+    return 'The command kubectl metallb ui does not answer.'
+  }
 }
 
-/**
- * Returns the explanation of the selected object, or null if none is available. A snapshot includes only unhealthy
- * Services.
- */
-async function fetchExplanation({ kind, name }: UiSelection): Promise<ExplainResponse | null> {
-  if (snapshot) return kind === 'service' ? (snapshot.explanations[name] ?? null) : null
-  return await fetchApi(`explain?${new URLSearchParams({ kind, name }).toString()}`)
+/** Returns an explanation that is no older than the status of the time `at`, or the reason why there is none. */
+async function fetchExplanation({ kind, name }: UiSelection, at: string): Promise<ExplainResponse | string> {
+  if (!EXPLAINED_KINDS.some((known) => known === kind)) {
+    return `The link must name one of these kinds: ${EXPLAINED_KINDS.join(', ')}.`
+  }
+  if (snapshot) return snapshot.explanations.find((one) => one.kind === kind && one.name === name) ?? NOT_IN_SNAPSHOT
+
+  // The CLI caches responses by URL, so `at` keeps it from answering with the explanation of an earlier status.
+  return await fetchApi(`explain?${new URLSearchParams({ kind, name, at }).toString()}`)
 }
 
 async function refreshStatus(): Promise<void> {
   const latest = await (snapshot?.status ?? fetchApi<UiStatusResponse>('status'))
 
   const freshness = requireElementById('freshness')
-  isOutdated = !latest
+  isOutdated = typeof latest === 'string'
   freshness.classList.toggle('bad', isOutdated)
 
-  if (!latest) {
+  if (typeof latest === 'string') {
     const since = status ? ` since ${formatTime(status.at)}` : ''
     freshness.textContent = `✕ No update${since}. Look for an error in your terminal, or run kubectl metallb ui again.`
     draw()
     return
   }
 
+  // A new status is shown only together with its explanation, so that the panel is never older than the list.
+  const areDetailsDue = performance.now() - lastDetailsPollMs >= DETAILS_POLL_INTERVAL_MS
+  if (!status) {
+    status = latest
+    await showSelection()
+  } else if (areDetailsDue || typeof explanation === 'string' || omitTime(latest) !== omitTime(status)) {
+    await refreshExplanation(latest)
+  }
+
   status = latest
-  freshness.textContent = formatFreshness(latest)
+  const time = formatTime(latest.at)
+  freshness.textContent = snapshot ? `Snapshot taken ${time}${snapshot.caveat}` : `Updated ${time}`
   draw()
 
-  if (performance.now() - lastDetailsPollMs >= DETAILS_POLL_INTERVAL_MS) await refreshDetails()
+  if (areDetailsDue) await refreshMoves()
 }
 
-function formatFreshness({ at }: StatusResponse): string {
-  return snapshot ? `Snapshot taken ${formatTime(at)}` : `Updated ${formatTime(at)}`
-}
-
-/** Refreshes the moves and the explanation. The previous data is kept if a request fails. */
-async function refreshDetails(): Promise<void> {
+/** Refreshes the moves. The previous ones are kept if the request fails. */
+async function refreshMoves(): Promise<void> {
   lastDetailsPollMs = performance.now()
   const latest = await (snapshot?.moves ?? fetchApi<AnnouncerChangesResponse>('moves'))
-  if (latest) moves = latest.moves
-  await explainSelected()
+  if (typeof latest !== 'string') moves = latest.moves
+  draw()
 }
 
-async function explainSelected(): Promise<void> {
-  const { hash } = location
+async function refreshExplanation({ at }: StatusResponse): Promise<void> {
+  const request = ++explanationRequests
   const selection = getCurrentSelection()
-  const latest = selection.kind === '' ? null : await fetchExplanation(selection)
+  const latest = selection.kind === '' ? null : await fetchExplanation(selection, at)
 
-  // The response is dropped if the user has selected another object in the meantime.
-  if (latest && location.hash === hash) currentExplanation = latest
-  draw()
+  // The response is dropped if a later request has replaced it, for example for another object.
+  if (request === explanationRequests) explanation = latest
 }
 
 /** Polls the status periodically, skipping polls while the browser tab is hidden. */
@@ -204,14 +230,26 @@ async function poll(): Promise<void> {
   if (!snapshot) setTimeout(() => void poll(), STATUS_POLL_INTERVAL_MS)
 }
 
-function onSelectionChange(): void {
+/** Brings the row and the panel of a newly selected object into view, and explains the object. */
+async function showSelection(): Promise<void> {
+  if (!status) return
+
+  explanation = null
   draw()
-  void explainSelected()
+
+  // `scrollIntoView` would also scroll the page, away from the link that the user has followed.
+  const list = requireElementById('service-list')
+  const box = list.getBoundingClientRect()
+  const row = list.querySelector('[aria-current]')?.getBoundingClientRect()
+  if (row && (row.top < box.top || row.bottom > box.bottom)) list.scrollTop += row.top - box.top - box.height / 3
 
   const panel = requireElementById('answer')
   const { top, bottom } = panel.getBoundingClientRect()
   const isOffScreen = top > innerHeight || bottom < 0
-  if (isOffScreen) panel.scrollIntoView()
+  if (isOffScreen && location.hash !== '') panel.scrollIntoView()
+
+  await refreshExplanation(status)
+  draw()
 }
 
 /**
@@ -279,7 +317,11 @@ function renderColumn(title: string, vertices: readonly TopologyVertex[]): Eleme
 }
 
 search.addEventListener('input', draw)
-window.addEventListener('hashchange', onSelectionChange)
+window.addEventListener('hashchange', () => void showSelection())
+document.addEventListener('keydown', ({ key, target }) => {
+  // In the search field, Escape clears the text.
+  if (key === 'Escape' && target !== search) location.hash = ''
+})
 document.addEventListener('visibilitychange', () => {
   if (!document.hidden) void refreshStatus()
 })

@@ -7,6 +7,7 @@ import {
   type ServiceStatusRow,
   type StatusResponse,
 } from '../diagnostics/status-response.ts'
+import { formatList } from '../model/message-format.ts'
 import { type Ip, parseIp } from '../net/ip.ts'
 import { convertCidrToRange, type IpRange, parseCidr } from '../net/prefix.ts'
 import { buildSelectionHref } from './selection.ts'
@@ -73,11 +74,12 @@ export function listPoolAddresses({
 }
 
 function describeAddress(address: string, rows: readonly ServiceStatusRow[], hasConflict: boolean): UsedAddress {
-  const users = rows.map(({ service }) => service).join(', ')
+  const users = formatList(rows.map(({ service }) => service))
   const isShared = rows.length > 1
-  // With a single Service, `users` is the name of that Service, and the link leads to it.
   const linksToAddress = isShared || hasConflict
-  const href = linksToAddress ? buildSelectionHref('address', address) : buildSelectionHref('service', users)
+  const href = linksToAddress
+    ? buildSelectionHref('address', address)
+    : buildSelectionHref('service', rows[0]?.service ?? '')
 
   if (hasConflict || rows.some(isServiceUnhealthy)) {
     return { address, label: hasConflict ? 'in conflict' : 'unhealthy', isFaulty: true, users, href }

@@ -2,7 +2,7 @@
 
 import { formatNextFreeAddresses, formatPoolUtilization, type PoolUtilization } from '../diagnostics/status-response.ts'
 import { capitalize } from '../lib/sentences.ts'
-import { createElement, createMutedParagraph, type DomChild } from './dom.ts'
+import { createElement, createFold, createMutedParagraph, type DomChild } from './dom.ts'
 import type { PoolAddresses, UsedAddress } from './pool-addresses.ts'
 import { buildSelectionHref } from './selection.ts'
 
@@ -24,7 +24,6 @@ function renderPool({ pool, used }: PoolAddresses): DomChild {
   const sentences = notes.flatMap((note) => (note ? `${capitalize(note)}.` : []))
 
   const folded = used.slice(MAX_VISIBLE_ADDRESSES)
-  const summary = createElement('summary', {}, `${folded.length} more`)
 
   return createElement(
     'article',
@@ -34,7 +33,7 @@ function renderPool({ pool, used }: PoolAddresses): DomChild {
     renderUsageBar(pool.ipv4, 'IPv4'),
     renderUsageBar(pool.ipv6, 'IPv6'),
     renderAddresses(used.slice(0, MAX_VISIBLE_ADDRESSES)),
-    folded.length > 0 ? createElement('details', {}, summary, renderAddresses(folded)) : '',
+    folded.length > 0 ? createFold(`${folded.length} more`, [renderAddresses(folded)], pool.name) : '',
     createMutedParagraph(sentences.join(' ')),
   )
 }
@@ -55,7 +54,7 @@ function renderUsageBar(usage: PoolUtilization | null, family: string): DomChild
 
 function renderAddresses(used: readonly UsedAddress[]): DomChild {
   const links = used.map(({ address, label, isFaulty, users, href }) =>
-    createElement('a', { href, title: users, class: isFaulty ? 'bad' : null }, `${address} ${label}`),
+    createElement('a', { href, class: isFaulty ? 'bad' : null }, `${address} ${users}${label && ` (${label})`}`),
   )
   return createElement('p', { class: 'addresses number' }, ...links)
 }

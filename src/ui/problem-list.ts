@@ -12,7 +12,7 @@ import {
   type Remediation,
 } from '../findings/finding.ts'
 import { splitSentences } from '../lib/sentences.ts'
-import { createElement, createMutedParagraph, type DomChild } from './dom.ts'
+import { createElement, createFold, createMutedParagraph, type DomChild } from './dom.ts'
 import { buildSelectionHref } from './selection.ts'
 
 const MAX_FINDINGS = 50
@@ -24,12 +24,12 @@ const SELECTION_KINDS = new Map(
 
 /**
  * Renders findings, errors first. If a dry run has produced a `remediation`, it is shown instead of the commands of the
- * errors, as in `explain`.
+ * errors, as in `explain`. `isServiceSelected` omits the links that offer to explain a Service.
  */
 export function renderProblemList(
   findings: readonly Finding[],
   codeDocs: CodeDocs,
-  remediation?: Remediation | null,
+  { remediation, isServiceSelected }: Readonly<{ remediation?: Remediation | null; isServiceSelected?: boolean }> = {},
 ): readonly DomChild[] {
   const shown = findings.toSorted(compareFindings).slice(0, MAX_FINDINGS)
   const lastError = shown.findLast(({ severity }) => severity === 'error')
@@ -42,7 +42,7 @@ export function renderProblemList(
   const items = shown.map((finding) => {
     const docs = docsByCode.get(finding.code) ?? []
     const isCoveredByRemediation = remediation && finding.severity === 'error'
-    if (!isCoveredByRemediation) return renderProblem(finding, renderCommands(finding), docs)
+    if (!isCoveredByRemediation) return renderProblem(finding, renderCommands(finding, isServiceSelected), docs)
 
     // The error counts as having a fix, even if the command is displayed below a later error.
     const commands = finding === lastError ? remediationElements : []
@@ -65,8 +65,8 @@ function renderProblem(finding: Finding, commands: readonly DomChild[], docs: re
   const { heading, details } = layOutFinding(finding)
   const { tone, mark } = getFindingStyle(finding)
 
-  const omitted = concerns.length - MAX_OBJECTS
-  const objects = [...concerns.slice(0, MAX_OBJECTS).map(renderObject), omitted > 0 ? `and ${omitted} more` : '']
+  const objects = concerns.slice(0, MAX_OBJECTS).map(renderObject)
+  const folded = concerns.slice(MAX_OBJECTS).map(renderObject)
   // A message of one sentence says only what is wrong, so the documentation must supply the fix.
   const lacksAdvice = needsAttention(finding) && details.length === 0 && finding.fix === ''
 
@@ -75,6 +75,9 @@ function renderProblem(finding: Finding, commands: readonly DomChild[], docs: re
     { class: `problem ${tone}` },
     createElement('h3', {}, `${mark} ${heading}`),
     concerns.length > 0 ? createElement('p', { class: 'objects' }, 'Affects: ', ...objects) : '',
+    folded.length > 0
+      ? createFold(`${folded.length} more`, [createElement('p', { class: 'objects' }, ...folded)], code)
+      : '',
     ...details.map((sentence) => createElement('p', { class: 'sentence' }, sentence)),
     acknowledgedBy === undefined ? '' : createMutedParagraph(`This warning is acknowledged on ${acknowledgedBy}.`),
     ...(lacksAdvice ? docs.map(renderMarkdownParagraph) : []),
@@ -111,21 +114,21 @@ function renderObject(label: string): DomChild {
   return kind ? createElement('a', { href: buildSelectionHref(kind, name) }, label) : createElement('span', {}, label)
 }
 
-function renderCommands(finding: Finding): readonly DomChild[] {
+function renderCommands(finding: Finding, isServiceSelected = false): readonly DomChild[] {
   const { code, fix, acknowledgeCommand } = finding
   const [service] = getAffectedObjectNames(finding, 'Service')
   const fixTitle = describeCode(code).fixRunsOnNode ? 'Suggested fix, to run on the node' : 'Suggested fix'
 
   const children: DomChild[] = []
   if (fix !== '') children.push(...renderCommand(fixTitle, fix))
-  else if (needsAttention(finding) && service) children.push(renderServiceLink(service))
+  else if (needsAttention(finding) && service && !isServiceSelected) children.push(renderServiceLink(service))
   if (acknowledgeCommand) children.push(...renderCommand('If this is intended, acknowledge it', acknowledgeCommand))
   return children
 }
 
 /** Selecting a Service starts a dry run, which may find a command that fixes it. */
 function renderServiceLink(service: string): DomChild {
-  return createElement('a', { href: buildSelectionHref('service', service) }, 'Explain the Service →')
+  return createElement('a', { href: buildSelectionHref('service', service) }, `Explain ${service} →`)
 }
 
 function renderFix({ message, fix }: Remediation): readonly DomChild[] {
@@ -135,7 +138,7 @@ function renderFix({ message, fix }: Remediation): readonly DomChild[] {
 
 function renderCommand(title: string, command: string): readonly DomChild[] {
   const code = createElement('code', {}, command)
-  const button = createElement('button', { type: 'button' }, 'Copy')
+  const button = createElement('button', { type: 'button', 'data-key': command }, 'Copy')
 
   const copy = async () => {
     try {

@@ -59,17 +59,25 @@ export function listServiceNodes({ announcers, balancingTargets = [] }: ServiceS
   return [...new Set([...announcingNodes, ...balancingTargets])].toSorted()
 }
 
-/** Returns the Services that match every whitespace-separated search term, in their original order. */
+/** Returns the Services that match every whitespace-separated search term. Those with that exact address come first. */
 export function filterServices(services: readonly ServiceStatusRow[], search: string): readonly ServiceStatusRow[] {
   const terms = search.toLowerCase().split(/\s+/).filter(Boolean)
   if (terms.length === 0) return services
 
-  return services.filter((row) => {
-    const { service, addresses, pool, code } = row
-    const labels = [code, formatCodeTitle(code ?? ''), getServiceStateLabel(row).label]
+  // The term "announced" is also a part of its opposite.
+  const wantsAnnounced = terms.includes('announced') && !terms.includes('not')
+  const matches = services.filter((row) => {
+    const { service, addresses, pool, code, state, announcers } = row
+    if (wantsAnnounced && state === 'NotAnnounced') return false
+
+    const labels = [state, code, formatCodeTitle(code ?? ''), getServiceStateLabel(row).label]
+    if (wantsAnnounced && announcers?.length) labels.push('announced')
     const text = [service, ...addresses, pool, ...labels, ...listServiceNodes(row)].join(' ').toLowerCase()
     return terms.every((term) => text.includes(term))
   })
+
+  const rank = ({ addresses }: ServiceStatusRow) => (addresses.some((address) => terms.includes(address)) ? 0 : 1)
+  return matches.toSorted((a, b) => rank(a) - rank(b))
 }
 
 /** Formats a number with a singular or plural noun, such as `1 Service` or `2,000 Services`. */

@@ -15,7 +15,7 @@ export function renderServiceList(rows: readonly ServiceStatusRow[]): readonly D
   return rows.map((row) => createElement('li', {}, renderServiceLink(row)))
 }
 
-/** Renders the row of a Service: a mark for its state, its name, its addresses, and its problem or else its nodes. */
+/** Renders the row of a Service: a mark for its state, its name, its addresses, its nodes and its problem. */
 function renderServiceLink(row: ServiceStatusRow): DomChild {
   const { service, state, addresses, balancingTargets, code, check: probeResult } = row
 
@@ -31,9 +31,9 @@ function renderServiceLink(row: ServiceStatusRow): DomChild {
 
   const problem = code === null ? label : `${label} · ${formatCodeTitle(code)}`
   const progress = isUnverified ? `${announcerText}, ${label}` : announcerText || label
-  const note = isServiceUnhealthy(row)
-    ? createElement('span', { class: 'why' }, problem)
-    : createElement('span', { class: 'who' }, progress)
+  const isUnhealthy = isServiceUnhealthy(row)
+  const who = createElement('span', { class: 'who' }, isUnhealthy ? announcerText : progress)
+  const why = isUnhealthy ? createElement('span', { class: 'why' }, problem) : ''
 
   const nameStart = service.indexOf('/') + 1
   const namespacePrefix = createElement('span', { class: 'faint' }, service.slice(0, nameStart))
@@ -43,6 +43,6 @@ function renderServiceLink(row: ServiceStatusRow): DomChild {
     { href: buildSelectionHref('service', service), class: `row ${tone}` },
     createElement('span', { class: 'mark', 'aria-hidden': 'true' }, mark),
     createElement('span', { class: 'name' }, namespacePrefix, service.slice(nameStart)),
-    createElement('span', { class: 'where' }, ...addressElements, note),
+    createElement('span', { class: 'where' }, ...addressElements, who, why),
   )
 }

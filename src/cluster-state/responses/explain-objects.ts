@@ -307,7 +307,11 @@ function buildServiceFacts(
     .map(stripFixCommand)
     .map((row): ExplainFact => {
       const { service, state, addresses, message, code } = row
-      const text = [addresses.join(' '), describeServiceState(row), message].filter(Boolean).join(', ')
+      const stateWords = describeServiceState(row)
+        .replaceAll(/\B[A-Z]/g, ' $&')
+        .toLowerCase()
+      const summary = [addresses.join(' '), stateWords].filter(Boolean).join(', ')
+      const text = message === '' ? summary : `${summary}. ${message}`
       const isServedElsewhere = state === 'Standby' || state === 'AdvertisedExternally'
       const result = message === '' ? 'ok' : 'problem'
       return {

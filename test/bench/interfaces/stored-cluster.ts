@@ -17,7 +17,7 @@ export type StoredShapeName = keyof typeof ASSIGNERS
 export const LEADER_IDENTITY = 'controller-0_0'
 
 const TIMESTAMP = '2026-01-01T00:00:00Z'
-/** In a large cluster, this many Services have no endpoints. The web UI explains as many in a snapshot. */
+/** In a large cluster, this many Services have no endpoints. A snapshot of the web UI explains each of them. */
 const UNANNOUNCED_SERVICES = 20
 
 const assignInUsualPools = (index: number): Assignment => {
