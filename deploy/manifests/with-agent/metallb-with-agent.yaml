@@ -1816,6 +1816,26 @@ spec:
                     maxItems: 32
                     type: array
                 type: object
+              standing:
+                description: The state by which the speakers rank this node. `kubectl
+                  metallb explain` plans from it.
+                properties:
+                  drainOnCordon:
+                    description: The value of --drain-on-cordon.
+                    type: boolean
+                  ignoreExcludeLabel:
+                    description: The value of --ignore-exclude-lb. Absent if the flag
+                      is unset.
+                    type: boolean
+                  metadata:
+                    description: What the speaker gossips about its rank, in base64.
+                      Absent without the memberlist.
+                    maxLength: 684
+                    type: string
+                  prefersReady:
+                    description: The value of --prefer-ready-endpoints.
+                    type: boolean
+                type: object
             type: object
         type: object
     served: true
