@@ -28,6 +28,8 @@ export type DoctorCheckResult = Readonly<{
   notChecked: readonly string[]
   limits?: readonly string[]
   verified?: string
+  /** Present only if it is the reason why the result is unknown. */
+  inconclusive?: Finding
 }>
 
 /** The result of `metallb doctor`. The status response contains the same findings. */
@@ -128,7 +130,12 @@ export function listCaveats(checks: readonly DoctorCheckResult[]): Record<'notCh
 
 /** Returns the distinct reasons why checks could not run. */
 export function listUnknownReasons(checks: readonly DoctorCheckResult[]): readonly string[] {
-  return [...new Set(checks.flatMap(({ result, summary }) => (result === 'unknown' ? summary : [])))]
+  return [...new Set(listUnrunChecks(checks).map(({ summary }) => summary))]
+}
+
+/** Returns the checks that could not run. An inconclusive check has run, although its result is unknown too. */
+export function listUnrunChecks(checks: readonly DoctorCheckResult[]): readonly DoctorCheckResult[] {
+  return checks.filter(({ result, inconclusive }) => result === 'unknown' && !inconclusive)
 }
 
 function runCheck(check: DoctorCheck, snapshot: FullSnapshot): CheckOutcome {
@@ -144,10 +151,14 @@ function decideResult(
   outcome: CheckOutcome,
   hasFailed: boolean,
   unreadable: string | undefined,
-): Pick<DoctorCheckResult, 'result' | 'summary'> {
+): Pick<DoctorCheckResult, 'result' | 'summary' | 'inconclusive'> {
   if ('summary' in outcome && hasFailed) return { result: 'failed', summary: outcome.summary }
   if (unreadable !== undefined) return { result: 'unknown', summary: unreadable }
   if ('unknown' in outcome) return { result: 'unknown', summary: outcome.unknown }
+
+  const { inconclusive } = outcome
+  if (inconclusive) return { result: 'unknown', summary: inconclusive.message, inconclusive }
+
   if ('notApplicable' in outcome) return { result: 'notApplicable', summary: outcome.notApplicable }
   return { result: 'passed', summary: outcome.summary }
 }

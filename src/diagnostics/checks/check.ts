@@ -78,6 +78,8 @@ export type CheckOutcome = (
   Readonly<{
     /** What was not verified in this cluster, in one short sentence each. It does not affect the exit status. */
     notChecked?: readonly string[]
+    /** Says that the check ran but proves nothing about some objects. Only `doctor` counts that as unknown. */
+    inconclusive?: Finding
     /** What the check cannot see in any cluster. It is listed only with `-v`. */
     limits?: readonly string[]
     /** A few words for the summary of a healthy `doctor`, such as `3 BGP sessions established`. */

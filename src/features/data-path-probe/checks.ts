@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Checks that traffic to a Service gets through the node that announces it. */
 
+import { Acknowledgements } from '../../diagnostics/acknowledgements.ts'
 import {
   type CheckOutcome,
   type ClusterSnapshot,
@@ -8,8 +9,12 @@ import {
   defineCheck,
 } from '../../diagnostics/checks/check.ts'
 import { listLiveSpeakerStates } from '../../diagnostics/checks/speaker-reports.ts'
-import { type DataPathSummary, formatDataPathSummary } from '../../diagnostics/status-response.ts'
-import type { Finding } from '../../findings/finding.ts'
+import {
+  type DataPathSummary,
+  formatDataPathSummary,
+  type ServiceStatusRow,
+} from '../../diagnostics/status-response.ts'
+import { createFinding, type Finding } from '../../findings/finding.ts'
 import { hasOutdatedCrd } from '../../findings/speaker-findings.ts'
 import { formatPluralizedCount } from '../../lib/plural.ts'
 import { endSentence } from '../../lib/sentences.ts'
@@ -25,6 +30,7 @@ declare module '../../diagnostics/checks/check.ts' {
       findings: readonly Finding[]
       notChecked: readonly string[]
       errors: readonly string[]
+      inconclusive: readonly ServiceStatusRow[]
       /** Names paths that have no result even after `doctor --probe`. Absent without that option. */
       unprobed?: readonly string[]
     }>
@@ -36,7 +42,7 @@ export const DATA_PATH_CHECKS: readonly DoctorCheck[] = [
     group: 'data path',
     subject: 'TCP probes of Services',
     inputs: ['Node', 'ConfigurationState', 'ServiceL2Status', 'ServiceBGPStatus'],
-    run: checkDataPath,
+    run: (snapshot) => ({ ...checkDataPath(snapshot), ...reportInconclusive(snapshot) }),
   }),
 ]
 
@@ -68,6 +74,26 @@ function checkDataPath(snapshot: ClusterSnapshot<'ConfigurationState'>): CheckOu
   const age = formatApproximateAge(counts.oldestProbeAt, nowMs)
   const verified = `${formatPluralizedCount(counts.ok, 'data path')} connected`
   return { findings, summary: `${summary} (the oldest result is ${age} old)`, notChecked, limits, verified }
+}
+
+/** Reports the Services whose probes are inconclusive, unless their pool acknowledges that. */
+function reportInconclusive({
+  dataPath,
+  lintContext,
+  namespace,
+}: ClusterSnapshot<'ConfigurationState'>): Pick<CheckOutcome, 'inconclusive'> {
+  const pools = new Map(dataPath?.inconclusive.map(({ service, pool }) => [service, pool]))
+  const acknowledgements = new Acknowledgements(lintContext.objects, namespace, (key) => pools.get(key) ?? null)
+  const message =
+    'No probe gets a reply. An eBPF data plane may hide the replies of a Service that works. Connect from a client to find out.'
+  const buildWarning = (services: readonly string[]) =>
+    createFinding('noReplyWithEbpf', message, { concerns: services.map((key) => `Service ${key}` as const) })
+
+  const services = [...pools.keys()].filter((key) => acknowledgements.find(buildWarning([key])) === undefined)
+  if (services.length === 0) return {}
+
+  const warning = buildWarning(services)
+  return { inconclusive: { ...warning, acknowledgeCommand: acknowledgements.buildCommand([warning]) } }
 }
 
 /** `names` is present if `doctor --probe` has just run. The text then does not suggest that command. */

@@ -93,8 +93,8 @@ export function getDataPathTargetKey({ service, address, port, protocol, node }:
  */
 export function buildDataPathReport(all: Iterable<DataPathResult>, wallMs: number): DataPathReport {
   const results = [...all]
-  const select = (isListed: (outcome: DataPathOutcome) => boolean, limit: number) => {
-    const candidates = results.filter(({ outcome }) => isListed(outcome))
+  const select = (isListed: (outcome: DataPathOutcome, service: string) => boolean, limit: number) => {
+    const candidates = results.filter(({ outcome, service }) => isListed(outcome, service))
     const selected = interleaveByTenant(candidates, ({ service }) => service).slice(0, limit)
     // The report needs copies, because the prober modifies its results in place.
     return selected.map((result) => ({ ...result }))
@@ -102,10 +102,15 @@ export function buildDataPathReport(all: Iterable<DataPathResult>, wallMs: numbe
 
   const failures = select(isDataPathFailure, MAX_LISTED_DATA_PATH_FAILURES)
   const closed = select((outcome) => outcome === 'closed', MAX_LISTED_OTHER_RESULTS)
-  const others = select(
-    (outcome) => outcome === 'ok' || isDataPathSkipReason(outcome),
-    MAX_LISTED_OTHER_RESULTS - closed.length,
-  )
+
+  // A Service without a reply is inconclusive unless another probe reaches it, so all of its results come first.
+  const silent = new Set(results.flatMap(({ outcome, service }) => (outcome === 'noReplyWithEbpf' ? service : [])))
+  const selectOthers = (isSilent: boolean) =>
+    select(
+      (outcome, service) => (outcome === 'ok' || isDataPathSkipReason(outcome)) && silent.has(service) === isSilent,
+      MAX_LISTED_OTHER_RESULTS,
+    )
+  const others = [...closed, ...selectOthers(true), ...selectOthers(false)].slice(0, MAX_LISTED_OTHER_RESULTS)
 
   const byNode = Map.groupBy(results, ({ node }) => node)
   const nodes = Array.from(byNode, ([node, ofNode]) => countResults(node, ofNode))
@@ -114,7 +119,7 @@ export function buildDataPathReport(all: Iterable<DataPathResult>, wallMs: numbe
   return {
     updatedAtMs: wallMs,
     nodes: mostFailuresFirst.slice(0, MAX_NODES),
-    results: [...failures, ...closed, ...others],
+    results: [...failures, ...others],
   }
 }
 

@@ -156,6 +156,25 @@ export function findServicesWithSuccess(
   return new Set([...passed, ...counted].map(({ service }) => service))
 }
 
+/** Returns the Services that have left a probe on an eBPF data plane unanswered, and that no other probe has reached. */
+export function findInconclusiveServices(
+  rows: readonly ServiceStatusRow[],
+  { listed, unlisted }: CurrentDataPathResults,
+): readonly ServiceStatusRow[] {
+  const byService = Map.groupBy(listed, ({ service }) => service)
+  const nodesWithUnlistedSuccess = new Set(unlisted.flatMap(({ node, ok }) => (ok > 0 ? node : [])))
+
+  return rows.filter((row) => {
+    const results = byService.get(row.service) ?? []
+    const outcomes = new Set(results.map(({ outcome }) => outcome))
+    if (!outcomes.has('noReplyWithEbpf') || outcomes.has('ok')) return false
+
+    // The result through another of the Service's nodes may be among the successes that a speaker has only counted.
+    const otherNodes = listProbedNodes(row).filter(({ node }) => results.every((result) => result.node !== node))
+    return !otherNodes.some(({ node }) => nodesWithUnlistedSuccess.has(node))
+  })
+}
+
 /** Returns the field of the counts to which an outcome contributes. */
 export function getCountField(outcome: Exclude<DataPathOutcome, 'closed'>): CountField {
   if (isDataPathFailure(outcome)) return 'failed'

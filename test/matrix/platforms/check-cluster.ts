@@ -6,8 +6,8 @@
  * node check-cluster.ts --context NAME --addresses RANGE [--ebpf] [--enforces-policies] [-- CLIENT_PREFIX...]
  *
  * RANGE has at least two unused IPv4 addresses in the nodes' network. The client is curl, which runs behind the command
- * prefix, such as `ip netns exec client`. With --ebpf, "not checked" agrees with any client. --enforces-policies says
- * that the cluster enforces NetworkPolicies.
+ * prefix, such as `ip netns exec client`. With --ebpf, an inconclusive result agrees with any client.
+ * --enforces-policies says that the cluster enforces NetworkPolicies.
  */
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
@@ -116,12 +116,15 @@ async function assertAgreement(state: string, works: boolean): Promise<void> {
   const probes = response.checks.find(({ group }) => group === 'data path')
   // A failure of a Local Service is only a warning, because a filter may reject the nodes and still admit clients.
   const problems = response.findings.filter(needsAttention)
+  const healthyStatus = flags.ebpf === true && probes?.inconclusive ? UNKNOWN_STATUS : 0
   for (const service of SERVICES.map((name) => `${NAMESPACE}/${name}`)) {
     const isUnchecked = isListedAsNotChecked(service, notChecked)
     const isExcused = flags.ebpf === true && isUnchecked
-    const isVerified = probes?.result === 'passed' && !isUnchecked
+    const isVerified = probes?.verified !== undefined && probes.result !== 'failed' && !isUnchecked
     const isReported = status === 1 && problems.some(({ concerns }) => concerns?.includes(`Service ${service}`))
-    const agrees = works ? status === 0 && (isVerified || isExcused) : isReported || isExcused
+    const agrees = works
+      ? status === healthyStatus && (isVerified || isExcused)
+      : isReported || (isExcused && status !== 0)
     assert.ok(agrees, `${expectation}, but doctor exits with ${status} and disagrees about ${service}:\n${report}`)
   }
   const codes = response.findings.map(({ code }) => code).join(', ') || 'nothing'

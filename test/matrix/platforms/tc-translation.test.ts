@@ -61,13 +61,14 @@ test('doctor and probe-address agree with a client that connects on an eBPF data
   await runIn('node-2', PROBE_ADDRESS)
 })
 
-test('doctor lists a broken Service on an eBPF data plane as not checked, and keeps its exit status', async () => {
+test('doctor lists a broken Service on an eBPF data plane as inconclusive, and exits with 2', async () => {
   await setForwardingBroken(true)
   const broken = await fixture.waitForDoctor((doctor) =>
     hasUncheckedPath(doctor, mention('default/web', 'no reply', 'eBPF')),
   )
   await fixture.assertClient(WEB, 'fails')
   assert.deepEqual(listProblems(broken), [])
-  assert.equal(broken.exitStatus, 0, broken.text)
+  assert.equal(broken.exitStatus, 2, broken.text)
+  assert.match(broken.text, /^\? The result is inconclusive/)
   await assert.rejects(runIn('node-2', PROBE_ADDRESS), mention('eBPF', 'hide the replies'))
 })

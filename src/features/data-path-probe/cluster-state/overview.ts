@@ -18,6 +18,7 @@ import { MAX_DATA_PATH_REPORT_AGE_MS, parseDataPathReport } from '../report.ts'
 import {
   type CurrentDataPathResults,
   collectDataPathResults,
+  findInconclusiveServices,
   findServicesWithSuccess,
   findUnprobedPaths,
 } from '../results.ts'
@@ -91,6 +92,7 @@ export async function addDataPathResults(snapshot: FullSnapshot, statusSources: 
     ...(onDemand && { unprobed: unprobed.names }),
     findings: [...findings, ...diagnoseSuccessors(successorFailures, (failure) => getVerdict(failure)?.policy)],
     notChecked,
+    inconclusive: findInconclusiveServices(overview.services, results),
     errors: [...listStalledProbes(results, sources), ...(onDemand?.errors ?? [])],
   }
 

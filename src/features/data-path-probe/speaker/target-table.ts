@@ -74,6 +74,8 @@ export class DataPathTargetTable {
   readonly #onChange: DataPathResultListener
   readonly #targets = new Map<string, readonly DataPathTarget[]>()
   readonly #streaks = new Map<DataPathTarget, FailureStreak>()
+  /** Counts the consecutive probes with the outcome `noReplyWithEbpf`, until that outcome is confirmed. */
+  readonly #silentCounts = new WeakMap<DataPathTarget, number>()
   /** By `formatPathKey`: when a probe last passed, and when the targets of that path last got priority. */
   readonly #passedMs = new Map<string, number>()
   readonly #prioritizedMs = new Map<string, number>()
@@ -96,7 +98,7 @@ export class DataPathTargetTable {
   }
 
   isFailing(target: DataPathTarget): boolean {
-    return this.#streaks.has(target)
+    return this.#streaks.has(target) || this.#silentCounts.has(target)
   }
 
   /** Returns the state of a target. One that is skipped or has been removed is `settled`. */
@@ -136,6 +138,15 @@ export class DataPathTargetTable {
   record(target: DataPathTarget, outcome: DataPathAttemptOutcome, time: ProbeTime): void {
     if (!this.has(target)) return
 
+    // A missing reply changes the exit status of `doctor`, so it is confirmed like a failure.
+    const silentCount = (this.#silentCounts.get(target) ?? 0) + 1
+    if (outcome === 'noReplyWithEbpf' && target.outcome !== outcome && silentCount < getAttemptsToConfirm(target)) {
+      this.#silentCounts.set(target, silentCount)
+      this.schedule.addRetry(target, time.monotonicMs + RETRY_DELAY_MS)
+      return
+    }
+
+    this.#silentCounts.delete(target)
     if (isDataPathFailure(outcome)) this.#recordFailure(target, outcome, time)
     else if (outcome === 'ok') this.#recordPass(target, time)
     else this.#recordInconclusive(target, outcome, outcome === 'noReplyWithEbpf' ? time.wallMs : 0)
@@ -197,8 +208,7 @@ export class DataPathTargetTable {
     const isNewFailure = !streak && !isKnownUnusedPort
     if (isNewFailure) this.#prioritizeRelated(path, otherPorts, monotonicMs)
 
-    const neededCount = target.outcome === 'ok' ? ATTEMPTS_TO_CONFIRM : ATTEMPTS_TO_CONFIRM_NEW
-    const isConfirmed = count >= neededCount || isKnownUnusedPort || isDataPathFailure(target.outcome)
+    const isConfirmed = count >= getAttemptsToConfirm(target) || isKnownUnusedPort || isDataPathFailure(target.outcome)
     if (!isConfirmed) {
       this.schedule.addRetry(target, monotonicMs + RETRY_DELAY_MS)
       return
@@ -259,6 +269,10 @@ export class DataPathTargetTable {
 /** Reports whether a target only records a skip reason. */
 export function isSkipped({ port }: Pick<DataPathTargetSpec, 'port'>): boolean {
   return port === 0
+}
+
+function getAttemptsToConfirm({ outcome }: DataPathTarget): number {
+  return outcome === 'ok' ? ATTEMPTS_TO_CONFIRM : ATTEMPTS_TO_CONFIRM_NEW
 }
 
 function isCompleteFailure(outcome: DataPathOutcome): boolean {
