@@ -80,6 +80,7 @@ const ENTRIES = {
   noLocalEndpoints: { hasPodDiagnosis: true, mayBeStale: true },
   targetPortClosed: { mayBeStale: true },
   otherLoadBalancer: { mergeBy: 'cause' },
+  announcedOutsideNetwork: { severity: 'warning' },
   unrestrictedAddress: { severity: 'warning' },
   aggregateCoversLocalService: { severity: 'warning' },
   invalidReservation: {},

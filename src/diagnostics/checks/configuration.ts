@@ -24,10 +24,10 @@ import {
   type ClusterSnapshot,
   type DoctorCheck,
   explainBgpUnused,
-  explainLayer2Unused,
   summarizeFindings,
 } from './check.ts'
 import { listControllerChecks } from './controller-findings.ts'
+import { LAYER2_NETWORKS_CHECK } from './layer2-networks.ts'
 import { createSpeakerCheck, listLiveSpeakerStates } from './speaker-reports.ts'
 
 export const CONFIGURATION_CHECKS: readonly DoctorCheck[] = [
@@ -39,12 +39,7 @@ export const CONFIGURATION_CHECKS: readonly DoctorCheck[] = [
   },
   ...listControllerChecks('configuration'),
   createLintCheck('Pools', lintPools, ['Node', 'ServiceCIDR', 'ConfigurationState']),
-  createSpeakerCheck({
-    group: 'configuration',
-    subject: 'Networks of Layer 2 pools',
-    codes: ['poolOutsideNetworks'],
-    explainUnused: explainLayer2Unused,
-  }),
+  LAYER2_NETWORKS_CHECK,
   createSpeakerCheck({
     group: 'configuration',
     subject: 'Networks of BGP pools',
