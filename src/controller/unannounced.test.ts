@@ -2,7 +2,11 @@
 /** Tests that the condition, event, log line and metric of an unannounced Service agree. */
 import assert from 'node:assert/strict'
 import { after, test } from 'node:test'
-import { buildL2Advertisement, buildPoolObject } from '../../test/framework/builders/model/kube-objects.ts'
+import {
+  buildL2Advertisement,
+  buildNodeObject,
+  buildPoolObject,
+} from '../../test/framework/builders/model/kube-objects.ts'
 import { MemoryApiServer } from '../../test/framework/fake/memory-api-server.ts'
 import type { AnnouncementIndexHooks } from '../cluster-state/announcement-index.ts'
 import { parseServiceStatus } from '../ipam/service-status.ts'
@@ -10,6 +14,7 @@ import { type Clock, systemClock } from '../lib/clock.ts'
 import type { KubeObject } from '../lib/kube-object.ts'
 import { createLog } from '../lib/log.ts'
 import { MetricRegistry } from '../lib/metric-registry.ts'
+import { STOPPED_CONDITION } from '../model/configuration-state.ts'
 import type { NotAnnouncedStatus } from '../plan/not-announced-reason.ts'
 import { Controller } from './controller.ts'
 import { registerServiceMetrics } from './metrics.ts'
@@ -44,10 +49,12 @@ async function startLeader(
   const speakerState: {
     hooks: AnnouncementIndexHooks | null
     isAnnounced: boolean
+    lostNodes: readonly string[]
     reason: NotAnnouncedStatus | null
   } = {
     hooks: null,
     isAnnounced: false,
+    lostNodes: [],
     reason,
   }
   const client = api.createClient()
@@ -67,7 +74,9 @@ async function startLeader(
           isAnnounced: has,
           getDownSessions: () => NO_SESSIONS,
           getSessionCounts: () => new Map(),
-          setLostNodes: () => {},
+          setLostNodes(nodes) {
+            speakerState.lostNodes = [...nodes]
+          },
           ready: Promise.resolve(),
           stop: () => {},
         }
@@ -201,4 +210,29 @@ test("Controller copies a speaker's reason for not announcing to the Service, an
   )
   assert.equal(getAnnouncedCondition(api)?.reason, 'noPeer')
   await controller.stop()
+})
+
+const buildSpeakerState = (node: string, conditions: readonly object[] = []): KubeObject => ({
+  apiVersion: 'metallb.io/v1beta1',
+  kind: 'ConfigurationState',
+  metadata: { name: `speaker-${node}`, namespace: 'metallb-system', labels: {}, annotations: {} },
+  status: { conditions },
+})
+
+test('Controller ignores the announcements of a speaker while it is stopped, or while its Node does not exist', async () => {
+  const api = new MemoryApiServer()
+  api.apply(
+    buildPoolObject('a', ['192.0.2.0/24']),
+    buildNodeObject('n1'),
+    buildSpeakerState('n1'),
+    buildSpeakerState('deleted'),
+  )
+  const { speakerState } = await startLeader(api)
+  await until(() => speakerState.lostNodes.join() === 'deleted')
+
+  api.apply(buildSpeakerState('n1', [{ ...STOPPED_CONDITION, lastTransitionTime: '2027-03-01T09:00:00Z' }]))
+  await until(() => speakerState.lostNodes.includes('n1'))
+
+  api.apply(buildSpeakerState('n1'))
+  await until(() => speakerState.lostNodes.join() === 'deleted')
 })
