@@ -8,6 +8,7 @@ import type { PoolCounters } from '../ipam/allocation-table.ts'
 import type { ExcludedAddresses } from '../ipam/infrastructure-addresses.ts'
 import type { ReservationStore } from '../ipam/reservation-store.ts'
 import type { ConfigModel } from '../model/config/config-model.ts'
+import { findGoneSpeakers, type SpeakerPresence } from '../model/configuration-state.ts'
 import type { VipReport } from '../model/node/vip-report.ts'
 import type { Ip, IpFamily } from '../net/ip.ts'
 import type { ServiceCache } from './service-cache.ts'
@@ -42,10 +43,10 @@ export type ClusterView = Readonly<{
 }>
 
 /**
- * Returns the names of the unreachable nodes. Returns none if all nodes appear unreachable, which indicates a control
- * plane problem.
+ * Returns the nodes whose status objects no longer count: those that are unreachable, and those whose speaker is gone.
+ * No node counts as unreachable if all appear so, which indicates a control plane problem.
  */
-export function findLostNodes({ nodes }: ConfigModel): ReadonlySet<string> {
+export function findLostNodes({ nodes }: ConfigModel, states: Iterable<SpeakerPresence>): ReadonlySet<string> {
   const lost = [...nodes.values()].filter(({ isUnreachable }) => isUnreachable)
-  return new Set(lost.length === nodes.size ? [] : lost.map(({ name }) => name))
+  return new Set(lost.length === nodes.size ? [] : lost.map(({ name }) => name)).union(findGoneSpeakers(states, nodes))
 }

@@ -45,12 +45,21 @@ type Condition = v.InferOutput<typeof Condition>
 
 const NO_CONDITION: Condition = { type: '', status: '', message: '', lastTransitionTime: '' }
 
+/** The condition that a speaker adds as it stops. The node's next speaker removes it. */
+export const STOPPED_CONDITION = {
+  type: 'metallb.io/stopped',
+  status: 'True',
+  reason: 'Stopped',
+  message: 'the speaker has stopped',
+} as const
+
 /** A ConfigurationState as the diagnostics read it. A compromised speaker may have written its status. */
 export type ConfigurationState = Readonly<{
   metadata: Json<V1ObjectMeta>
   /** The node whose speaker has written this object, or '' if no speaker has. */
   node: string
   isInvalid: boolean
+  hasStopped: boolean
   conditions: readonly Condition[]
   /** The unvalidated status fields. The code that reads a field validates it and bounds its size. */
   status: Readonly<Partial<Record<keyof ConfigurationStateStatus, unknown>>>
@@ -62,14 +71,31 @@ export function parseConfigurationState(
 ): ConfigurationState {
   const { metadata = {} } = object
   const status: ConfigurationState['status'] = asRecord(object.status)
+  const conditions = v.parse(RawList, status.conditions).map((condition) => parseWithFallbacks(Condition, condition))
 
   return {
     metadata,
     node: /^speaker-(.+)/.exec(metadata.name ?? '')?.[1] ?? '',
     isInvalid: status.result === 'Invalid',
-    conditions: v.parse(RawList, status.conditions).map((condition) => parseWithFallbacks(Condition, condition)),
+    hasStopped: conditions.some(({ type }) => type === STOPPED_CONDITION.type),
+    conditions,
     status,
   }
+}
+
+/** The part of a ConfigurationState that says whether its speaker is gone. */
+export type SpeakerPresence = Pick<ConfigurationState, 'node' | 'hasStopped'>
+
+/**
+ * Returns the nodes whose speaker has said that it stops, or whose Node was deleted. Their status objects last until
+ * Kubernetes deletes the speaker's Pod. `nodes` has the names of the Nodes, and is empty if they are unknown.
+ */
+export function findGoneSpeakers(
+  states: Iterable<SpeakerPresence>,
+  nodes: ReadonlySetLike<string>,
+): ReadonlySet<string> {
+  const isDeleted = (node: string) => node !== '' && nodes.size > 0 && !nodes.has(node)
+  return new Set([...states].flatMap(({ node, hasStopped }) => (hasStopped || isDeleted(node) ? node : [])))
 }
 
 /** Returns the condition of this type. All its fields are '' if there is none. */

@@ -14,7 +14,13 @@ import type { Cluster } from '../cluster/cluster.ts'
 import type { CommandContext } from '../command-context.ts'
 import { pollUntil } from '../poll.ts'
 import { type Announcement, type DrainReport, evaluateHandovers, type Handover, parseDrainReport } from './handover.ts'
-import { listAnnouncements, readFindingByNode, readSpeakerState, requireSpeakerState } from './speaker-state.ts'
+import {
+  listAnnouncements,
+  listDeadSpeakers,
+  readFindingByNode,
+  readSpeakerState,
+  requireSpeakerState,
+} from './speaker-state.ts'
 
 export type DrainRequest = Readonly<{
   node: string
@@ -126,10 +132,14 @@ export async function waitForDrain(
   const report = reported.value
   if (report === 'crdOutdated') return { outcome: report }
 
+  // The status objects of a speaker can outlive it.
+  const dead = await listDeadSpeakers(cluster)
+
   // The drain is confirmed however this poll ends. After a timeout, some handovers are merely left as `unreported`.
   let handovers: readonly Handover[] = []
   await pollUntil({ clock, signal, ...SUCCESSOR_POLL }, async () => {
-    const others = await listAnnouncements(cluster, { exceptNode: node, service })
+    const announcements = await listAnnouncements(cluster, { exceptNode: node, service })
+    const others = announcements.filter((other) => !dead.has(other.node))
     handovers = evaluateHandovers({ report, before, others, service })
 
     const isEveryHandoverKnown = handovers.every(({ outcome }) => outcome !== 'unreported')

@@ -6,8 +6,10 @@
 
 import type { V1Node } from '@kubernetes/client-node'
 import { type L2BgpStatusObject, reportsAnnouncement } from '../../cluster-state/l2-bgp-status-object-index.ts'
+import { findUnresponsiveSpeakers } from '../../diagnostics/speaker-liveness.ts'
 import type { FixedSeverityCode } from '../../findings/catalogue.ts'
 import { hasFinding } from '../../findings/speaker-findings.ts'
+import { hasKubeErrorCode } from '../../kube/api.ts'
 import {
   CONFIGURATION_STATES,
   type ConfigurationStateObject,
@@ -78,6 +80,25 @@ export async function readFindingByNode(
 
   const states = objects.map(parseConfigurationState).filter(({ node }) => node !== '')
   return new Map(states.map((state) => [state.node, hasFinding(state, code)]))
+}
+
+/** Returns the nodes whose speaker is known to be dead, or none if the user may not list them. Throws KubeError. */
+export async function listDeadSpeakers(cluster: Cluster): Promise<ReadonlySet<string>> {
+  const namespace = await cluster.findMetallbNamespace()
+  try {
+    const states = await listObjects(cluster.api, CONFIGURATION_STATES, { namespace })
+    const nodes = await listObjects(cluster.api, NODES, {})
+
+    const rows = nodes.map(({ metadata, status }) => ({
+      name: metadata?.name ?? '',
+      ready: status?.conditions?.find(({ type }) => type === 'Ready')?.status !== 'Unknown',
+      speaker: null,
+    }))
+    return findUnresponsiveSpeakers(rows, states.map(parseConfigurationState))
+  } catch (thrown) {
+    if (hasKubeErrorCode(thrown, 'forbidden')) return new Set()
+    throw thrown
+  }
 }
 
 /** Lists the announcements that ServiceL2Status and ServiceBGPStatus objects report. Throws KubeError. */

@@ -15,6 +15,7 @@ import { BGP_PEERS, CONFIGURATION_STATES } from '../../kube/api-resources.ts'
 import { ObjectTrimmer } from '../../kube/trim-cached-objects.ts'
 import type { Clock } from '../../lib/clock.ts'
 import { findCondition, type KubeObject } from '../../lib/kube-object.ts'
+import { parseConfigurationState } from '../../model/configuration-state.ts'
 import { ServiceSpecFields } from '../../model/object-schemas.ts'
 import { listPasswordSecretKeys } from '../../model/peer/bgp-passwords-secret.ts'
 import { buildPlaceholderSecret } from '../../model/peer/redact-bgp-passwords.ts'
@@ -65,7 +66,7 @@ export async function buildClusterView(inputs: ViewInputs): Promise<ClusterView>
   if (lastGood !== null) configuration.restoreLastGood(lastGood)
   const model = lastGood === null ? configuration.model : configuration.reload()
 
-  if (model) objects.announcements?.setLostNodes(findLostNodes(model))
+  if (model) objects.announcements?.setLostNodes(findLostNodes(model, states.map(parseConfigurationState)))
   const announcers = objects.announcements?.all() ?? null
 
   const getExcludedAddresses = () => networks.getExcludedAddresses(model, report?.controlPlane)

@@ -666,7 +666,12 @@ for (const { name, pod, exitStatus, summary } of [
     exitStatus: 1,
     summary: /no node announces/,
   },
-  { name: 'is being replaced', pod: { age: 2, main: CREATING }, exitStatus: 0, summary: /announced by node-1/ },
+  {
+    name: 'is being replaced',
+    pod: { age: 2, main: CREATING },
+    exitStatus: 0,
+    summary: /no speaker has reported announcing it yet/,
+  },
 ]) {
   test(`explain exits with ${exitStatus} for a Service whose only status object is from a speaker that ${name}`, async () => {
     const fixture = new Fixture()

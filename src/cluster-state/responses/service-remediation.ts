@@ -64,7 +64,7 @@ export function selectNotAnnouncedEntries(
 }
 
 function listLiveReports(model: ConfigModel, { states, speakers }: ClusterFacts) {
-  const lost = findLostNodes(model)
+  const lost = findLostNodes(model, states ?? [])
   // Without any speaker Pod, the speakers may run outside Kubernetes.
   const mayRunSpeaker = (node: string) => !speakers?.size || speakers.has(node)
 

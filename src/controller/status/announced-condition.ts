@@ -162,7 +162,7 @@ export class AnnouncedConditionReconciler {
     this.#scheduleCheck(graceEndMs)
   }
 
-  /** Sets the nodes that Kubernetes considers unreachable. Announcements reported by their speakers are ignored. */
+  /** Sets the nodes that are unreachable or whose speaker is gone. The announcements that they report are ignored. */
   setLostNodes(nodes: ReadonlySet<string>): void {
     this.#lostNodes = nodes
     this.#watch?.setLostNodes(nodes)

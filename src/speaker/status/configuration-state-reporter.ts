@@ -17,7 +17,8 @@ import { createFinding, type Finding } from '../../findings/finding.ts'
 import type { Clock } from '../../lib/clock.ts'
 import type { Problem } from '../../lib/config-problem.ts'
 import type { ObjectWatchEvent, StatusWrite } from '../../lib/kube-object.ts'
-import type { ExactStatus, StatusFields } from '../../model/configuration-state.ts'
+import { formatApiTime } from '../../lib/time-format.ts'
+import { type ExactStatus, STOPPED_CONDITION, type StatusFields } from '../../model/configuration-state.ts'
 import type { Node } from '../../model/node/node.ts'
 import { EMPTY_NODE_NETWORK_INFO, type NodeNetworkInfo } from '../../model/node/node-network.ts'
 import type { ConfigurationStateStatus } from '../../model/resources.generated.ts'
@@ -149,6 +150,17 @@ export class ConfigurationStateReporter {
   start(): void {
     this.#isStarted = true
     this.#sync()
+  }
+
+  /** Returns the last status, which says that the speaker has stopped. Returns null if it has never reported. */
+  buildStopWrite(): StatusWrite | null {
+    if (!this.#isStarted || !this.#current) return null
+
+    const { clock, namespace } = this.#options
+    const others = this.#current.conditions?.filter(({ type }) => type !== STOPPED_CONDITION.type) ?? []
+    const conditions = [...others, { ...STOPPED_CONDITION, lastTransitionTime: formatApiTime(clock.wallMs()) }]
+    const object = { kind: 'ConfigurationState', namespace, name: this.#name } as const
+    return { object, status: { ...this.#current, conditions }, annotations: {} }
   }
 
   #buildCordonConditions() {

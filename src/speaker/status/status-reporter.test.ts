@@ -7,7 +7,8 @@ import { SimLinks } from '../../../test/framework/fake/network-links.ts'
 import { StatusWriteRecorder } from '../../../test/framework/fake/status-write-recorder.ts'
 import type { KubeApi } from '../../kube/api.ts'
 import { createLog } from '../../lib/log.ts'
-import { getNestedList } from '../../lib/unstructured.ts'
+import { asRecord, getNestedList } from '../../lib/unstructured.ts'
+import { parseConfigurationState } from '../../model/configuration-state.ts'
 import { EMPTY_NODE_NETWORK_INFO } from '../../model/node/node-network.ts'
 import { SpeakerStatusReporter } from './status-reporter.ts'
 
@@ -20,21 +21,7 @@ const PROBED = {
   probedPools: ['lan/5d41402a'],
 }
 
-test('SpeakerStatusReporter does not let a rate-limited ConfigurationState write delay or overwrite a later urgent one', async () => {
-  const clock = new SimClock()
-  const store = new StatusWriteRecorder(clock)
-  /** The number of external hosts in each write. */
-  const written: number[] = []
-  const api: KubeApi = {
-    request(request) {
-      if (request.path.endsWith('/speaker-node-0/status')) {
-        written.push(getNestedList(request.body, 'status', 'externalHosts').length)
-      }
-      return store.request(request)
-    },
-    stream: (request) => store.stream(request),
-    close: () => {},
-  }
+async function startReporter(api: KubeApi, clock: SimClock): Promise<SpeakerStatusReporter> {
   const reporter = new SpeakerStatusReporter({
     api,
     namespace: 'metallb-system',
@@ -53,6 +40,25 @@ test('SpeakerStatusReporter does not let a rate-limited ConfigurationState write
   })
   reporter.observer.onConfigProblems([])
   await reporter.start(null)
+  return reporter
+}
+
+test('SpeakerStatusReporter does not let a rate-limited ConfigurationState write delay or overwrite a later urgent one', async () => {
+  const clock = new SimClock()
+  const store = new StatusWriteRecorder(clock)
+  /** The number of external hosts in each write. */
+  const written: number[] = []
+  const api: KubeApi = {
+    request(request) {
+      if (request.path.endsWith('/speaker-node-0/status')) {
+        written.push(getNestedList(request.body, 'status', 'externalHosts').length)
+      }
+      return store.request(request)
+    },
+    stream: (request) => store.stream(request),
+    close: () => {},
+  }
+  const reporter = await startReporter(api, clock)
   await clock.advance(61_000)
   written.length = 0
 
@@ -72,4 +78,31 @@ test('SpeakerStatusReporter does not let a rate-limited ConfigurationState write
   await clock.advance(60_000)
   assert.deepEqual(written.slice(length), [1])
   await reporter.stop()
+})
+
+test('SpeakerStatusReporter reports its stop at once, and waits only a second for a slow API server', async () => {
+  const clock = new SimClock()
+  const store = new StatusWriteRecorder(clock)
+  const api: KubeApi = {
+    request: (request) => store.request(request),
+    stream: (request) => store.stream(request),
+    close() {},
+  }
+  const reporter = await startReporter(api, clock)
+  await clock.advance(61_000)
+  await reporter.stop()
+
+  const bodies: unknown[] = []
+  api.request = ({ body }) => {
+    bodies.push(body)
+    return new Promise(() => {})
+  }
+  const reported = reporter.reportStop().then(() => 'done')
+  await clock.advance(1000)
+
+  assert.equal(await Promise.race([reported, Promise.resolve('waiting')]), 'done')
+  assert.deepEqual(
+    bodies.map((body) => parseConfigurationState(asRecord(body)).hasStopped),
+    [true],
+  )
 })

@@ -19,7 +19,7 @@ import { createInformerSet } from '../../kube/informer-set.ts'
 import { ResourceVersionTracker } from '../../kube/resource-versions.ts'
 import { createStatusWriter, type OwnerReference } from '../../kube/status-writer.ts'
 import { filterExcludedLinks, type InterfaceNamePattern, supportsArp, supportsNdp } from '../../l2/interface-filter.ts'
-import type { Clock } from '../../lib/clock.ts'
+import { awaitWithTimeout, type Clock } from '../../lib/clock.ts'
 import type { EventWrite, ObjectSource } from '../../lib/kube-object.ts'
 import type { Log } from '../../lib/log.ts'
 import { getNames } from '../../model/message-format.ts'
@@ -81,6 +81,9 @@ export type SpeakerStatusReporterOptions = Readonly<{
   clock: Clock
   log: Log
 }>
+
+/** The longest time for which a slow API server may delay the exit of a speaker. */
+const STOP_REPORT_TIMEOUT_MS = 1000
 
 /** Writes the speaker's status objects and Events to the API server. */
 export class SpeakerStatusReporter {
@@ -268,6 +271,17 @@ export class SpeakerStatusReporter {
     this.#urgentWriter.close()
     this.#stateWriter.close()
     await this.#informers.stop()
+  }
+
+  /** Tells the readers of this speaker's status objects that they no longer count. Call it after `stop`. */
+  async reportStop(): Promise<void> {
+    const write = this.state.buildStopWrite()
+    if (!write) return
+
+    const writer = this.#createWriter(this.#options.api)
+    writer.enqueueStatus(write)
+    await awaitWithTimeout(this.#options.clock, STOP_REPORT_TIMEOUT_MS, writer.waitForFlush())
+    writer.close()
   }
 
   #createWriter(api: KubeApi): StatusWriteQueue {

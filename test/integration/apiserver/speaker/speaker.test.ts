@@ -10,6 +10,7 @@ import { join } from 'node:path'
 import { after, afterEach, before, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { SHUTDOWN_TIMEOUT_MS } from '../../../../src/daemon/lifecycle.ts'
+import { parseConfigurationState } from '../../../../src/model/configuration-state.ts'
 import type { Manifest } from '../../../framework/apiserver/api-client.ts'
 import { type ApiServer, startApiServer } from '../../../framework/apiserver/api-server.ts'
 import {
@@ -189,6 +190,25 @@ test('a restarted speaker rewrites no ServiceL2Status and does not repeat the no
   await server.client.delete(web)
   await server.client.delete(buildService('marker'))
   await waitForNoL2Status('marker')
+})
+
+/** Returns for each ConfigurationState whether it says that its speaker has stopped. */
+async function readMarks(): Promise<boolean[]> {
+  const { items } = await server.client.list(STATES)
+  return items.map(({ status }) => parseConfigurationState({ status }).hasStopped)
+}
+
+const isUnmarked = async () => (await readMarks()).join() === 'false'
+
+test('a speaker marks its ConfigurationState as it stops, and the next speaker removes the mark', async () => {
+  const speaker = await startSpeaker()
+  await waitUntil(isUnmarked, 'the speaker reports its state')
+
+  await speaker.stop()
+  assert.deepEqual(await readMarks(), [true])
+
+  await startSpeaker()
+  await waitUntil(isUnmarked, 'the mark is removed')
 })
 
 test('the speaker deletes the ServiceL2Status of a dead node when it takes over or steps down, and recreates a deleted one', async () => {
