@@ -56,19 +56,21 @@ class Fixture {
   }
 
   /** Reports that `peerNodes` do not answer, and optionally the outcome of a TCP probe through node-1. */
-  report(node: string, peerNodes: readonly string[], { age = 5, outcome = '' } = {}): void {
+  report(node: string, peerNodes: readonly string[], { age = 5, outcome = '', failureAge = 0 } = {}): void {
     const [code, message, time] = ['speakerUnreachable', 'open the firewall', this.ago(age)]
+    const condition = { type: `metallb.io/${code}`, status: 'True', message, lastTransitionTime: time }
+    const probeTime = this.ago(failureAge || age)
     const target = { service: 'default/web', address: '192.0.2.10', port: 80, protocol: 'layer2', node: 'node-1' }
     this.api.put(CONFIGURATION_STATES, {
       metadata: { namespace: NAMESPACE, name: `speaker-${node}`, managedFields: [{ time }] },
       status: {
-        conditions: peerNodes.length === 0 ? [] : [{ type: `metallb.io/${code}`, status: 'True', message }],
+        conditions: peerNodes.length === 0 ? [] : [condition],
         findings: [{ code, message, cause: 'NoResponse', peerNodes }],
         ...(outcome && {
           dataPath: {
             updateTime: time,
             nodes: [{ node: 'node-1', failed: 1 }],
-            results: outcome === 'unlisted' ? [] : [{ ...target, outcome, probeTime: time }],
+            results: outcome === 'unlisted' ? [] : [{ ...target, outcome, probeTime }],
           },
         }),
       },
@@ -186,6 +188,42 @@ for (const { name, arrange, codes = [], state = 'Announced' } of OUTAGES) {
       assert.match(text, expected)
       assert.doesNotMatch(text, /firewall/)
     }
+  })
+}
+
+const OLDER_FAILURES: readonly Case[] = [
+  {
+    name: 'a live speaker has long seen',
+    arrange: (fixture) => fixture.report('node-2', ['node-3'], { outcome: 'timeout', failureAge: 50 }),
+  },
+  {
+    name: 'the dead speaker had reported itself',
+    arrange(fixture) {
+      fixture.report('node-3', [], { age: 20, outcome: 'timeout' })
+      fixture.report('node-2', ['node-3'], { outcome: 'timeout' })
+    },
+  },
+  {
+    name: 'the controller had reported',
+    arrange: (fixture) => publishReport(fixture.context, { at: fixture.ago(120), webhookError: { value: 'timeout' } }),
+    codes: ['webhookUnreachable'],
+  },
+]
+
+for (const { name, arrange, codes = ['dataPathFailed'] } of OLDER_FAILURES) {
+  test(`status does not blame a dead node for an older failure that ${name}`, async () => {
+    const fixture = new Fixture()
+    fixture.report('node-1', ['node-3'])
+    arrange(fixture)
+
+    const { findings, services } = await readClusterStatus(fixture.context)
+
+    assert.deepEqual(
+      findings.map(({ code }) => code),
+      ['speakerUnreachable', ...codes],
+    )
+    assert.deepEqual(findings[0]?.concerns, ['Node node-3'])
+    assert.notEqual(services[0]?.code, 'speakerUnreachable')
   })
 }
 

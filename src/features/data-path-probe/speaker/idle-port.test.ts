@@ -94,3 +94,13 @@ for (const { reply, outcome, eventCount } of [
     assert.equal(events.length, eventCount)
   })
 }
+
+test('a speaker reports a lasting failure with the time of the probe that confirmed it', async () => {
+  const { clock, prober } = await startSpeaker(new Map([[443, 'timeout']]))
+  const [before] = prober.report().results
+
+  await clock.advance(600_000)
+
+  assert.equal(before?.outcome, 'timeout')
+  assert.equal(prober.report().results[0]?.probedAtMs, before.probedAtMs)
+})
