@@ -23,6 +23,7 @@ import type { Clock } from '../../lib/clock.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
 import { VERSION } from '../../lib/version.ts'
 import { parseConfigurationState } from '../../model/configuration-state.ts'
+import { assumeEndpointsOn } from '../../model/service/endpoint-slice.ts'
 import { renderClusterStatus } from '../status/render.ts'
 import { loadErrorCodeDocs } from './error-code-docs.ts'
 import { renderExplanation } from './render.ts'
@@ -86,6 +87,7 @@ async function runCommand(command: string): Promise<string> {
     ...INSTALLED_FACTS,
     speakers: speakers,
     conflicts: [],
+    endpoints: assumeEndpointsOn(speakers.keys()),
     states: [{ metadata: { name: 'speaker-worker-2' }, status: { notAnnounced: [NOT_ANNOUNCED] } }].map(
       parseConfigurationState,
     ),

@@ -157,7 +157,8 @@ async function runDryRuns({ service, row, endpoints }: Subject, { view, cluster,
   const mayEditHelp = isFixableState && !hasNodeFault && areNodesAndPeersKnown
 
   const fix = mayEditHelp ? await findFix(view, key, dryRun) : null
-  return { table, remediation: fix && formatFix(fix, status.findings) }
+  const assumesEndpoints = assumed !== cluster.endpoints
+  return { table, remediation: fix && formatFix(fix, status.findings, { assumesEndpoints }) }
 }
 
 /** Returns the steps that follow a client's traffic, from the announcing nodes to the Pods. */

@@ -69,11 +69,21 @@ export async function findFix(
   return chosen.length === 0 ? null : { edits: chosen, outcome: current }
 }
 
-/** Formats a fix as commands, with what to check before running them. `findings` are those of the whole cluster. */
-export function formatFix({ edits, outcome }: Fix, findings: readonly Finding[]): ExplainResponse['remediation'] {
+/**
+ * Formats a fix as commands, with what to check before running them. `findings` are those of the whole cluster.
+ * `assumesEndpoints` says that the dry run has used endpoints that are not known to exist.
+ */
+export function formatFix(
+  { edits, outcome }: Fix,
+  findings: readonly Finding[],
+  { assumesEndpoints = false } = {},
+): ExplainResponse['remediation'] {
   const { service, announcer } = outcome
   const addresses = service.ingress.map(({ ip }) => ip)
-  const announcerClause = announcer === null ? ', but no node announces it yet' : `, and ${announcer} announces it`
+
+  let announcerClause = `, and ${announcer} announces it`
+  if (announcer === null) announcerClause = ', but no node announces it yet'
+  else if (assumesEndpoints) announcerClause = ', but it is announced only once it has a ready endpoint'
 
   const message = [
     ...edits.flatMap(({ caution }) => caution || []),
