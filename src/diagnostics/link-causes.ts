@@ -8,7 +8,7 @@ import { fillPlaceholders, type NotAnnouncedEntry } from '../findings/not-announ
 import { buildNotAnnouncedRemediation } from '../findings/remediation-hints.ts'
 import type { FullSnapshot } from './checks/check.ts'
 import { listAdvertisementCauses } from './config-findings.ts'
-import { listUnresponsiveNodes } from './speaker-liveness.ts'
+import { findLastAliveMs, listUnresponsiveNodes } from './speaker-liveness.ts'
 import type { ServiceStatusRow } from './status-response.ts'
 
 type CauseFields = Pick<Finding, 'causedBy' | 'sharedMessage' | 'mergeKey'>
@@ -30,13 +30,19 @@ export class CauseLinker {
   /** Caches the results of `#listCauses`, because thousands of Services can share a reason, a pool and a node. */
   readonly #causes = new Map<string, readonly CauseReference[]>()
   readonly #unresponsive: readonly CauseReference[]
+  /** The latest time at which all unresponsive nodes were alive. */
+  readonly #allAliveMs: number
 
   constructor(snapshot: FullSnapshot) {
     this.#snapshot = snapshot
     this.#rows = new Map(snapshot.overview.services.map((row) => [row.service, row]))
 
-    const nodes = listUnresponsiveNodes(snapshot.overview.nodes).map((node) => `Node ${node}` as const)
-    this.#unresponsive = referTo(['speakerUnreachable'], nodes)
+    const nodes = listUnresponsiveNodes(snapshot.overview.nodes)
+    this.#unresponsive = referTo(
+      ['speakerUnreachable'],
+      nodes.map((node) => `Node ${node}` as const),
+    )
+    this.#allAliveMs = Math.min(...nodes.map((node) => findLastAliveMs(node, snapshot.states ?? [])))
   }
 
   /**
@@ -46,7 +52,13 @@ export class CauseLinker {
    */
   link(finding: Finding): Finding {
     const { code, concerns = [] } = finding
-    if (this.#unresponsive.length > 0 && UNRESPONSIVE_NODE_SYMPTOMS.has(code)) {
+    const [service = ''] = getAffectedObjectNames(finding, 'Service')
+    const row = this.#rows.get(service)
+    const reportsServiceState = row?.code === code
+
+    const sinceMs = finding.sinceMs ?? (reportsServiceState ? Date.parse(row.since ?? '') : Infinity)
+    const isOlderThanDeath = sinceMs <= this.#allAliveMs
+    if (this.#unresponsive.length > 0 && UNRESPONSIVE_NODE_SYMPTOMS.has(code) && !isOlderThanDeath) {
       // The finding about the unresponsive node will list the objects of all its symptoms. The Nodes are removed here,
       // so that it does not list the nodes that merely saw a symptom.
       const concernsWithoutNodes = concerns.filter((label) => !label.startsWith('Node '))
@@ -56,9 +68,6 @@ export class CauseLinker {
     const { causedBy = [], causedOnSameObjectBy = [], mergeBy } = describeCode(code)
     const catalogueCauses = [...causedBy.map((cause) => ({ code: cause })), ...referTo(causedOnSameObjectBy, concerns)]
 
-    const [service = ''] = getAffectedObjectNames(finding, 'Service')
-    const row = this.#rows.get(service)
-    const reportsServiceState = row?.code === code
     const derived = reportsServiceState && mergeBy !== 'cause' ? this.#linkService(row, code) : buildMergeKey(finding)
 
     // Later fields win, so the check's own fields override the catalogue's, and those override the derived ones.

@@ -107,7 +107,14 @@ function combine({ members, symptoms }: Group): Finding {
   const acknowledgers = removeDuplicates(all.flatMap(({ acknowledgedBy }) => acknowledgedBy ?? []))
 
   // The first member supplies the remaining fields, except those that only serve the merging or are computed here.
-  const { causedBy: _causes, sharedMessage: _shared, mergeKey: _key, acknowledgedBy: _by, ...first } = members[0]
+  const {
+    causedBy: _causes,
+    sharedMessage: _shared,
+    mergeKey: _key,
+    sinceMs: _since,
+    acknowledgedBy: _by,
+    ...first
+  } = members[0]
 
   return {
     ...first,

@@ -54,7 +54,10 @@ export type DataPathResult = Readonly<{
   /** The announcing node through which the probe is sent. The result applies only while this node announces. */
   node: string
   outcome: DataPathOutcome
-  /** Wall-clock time of the probe in milliseconds since the epoch, or 0 if none was sent. */
+  /**
+   * Wall-clock time of the probe in milliseconds since the epoch, or 0 if none was sent. A published failure keeps the
+   * time of the probe that confirmed it.
+   */
   probedAtMs: number
 }>
 

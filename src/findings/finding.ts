@@ -75,6 +75,8 @@ export type Finding = Diagnostic<FindingCode> &
      * causes list its affected objects instead.
      */
     causedBy?: readonly CauseReference[]
+    /** A time at which the problem already existed, in milliseconds since the epoch. No later event is its cause. */
+    sinceMs?: number
     /**
      * The message without what is specific to one object, such as its name or address. Findings with the same code, fix
      * and shared message are merged into one.

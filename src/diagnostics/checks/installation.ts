@@ -90,7 +90,7 @@ function checkWebhooks(snapshot: ClusterSnapshot<'ControllerReport'>): CheckOutc
     'Let the API server reach port 9443 of the controllers. ' +
     "Check that the caBundle of the ValidatingWebhookConfiguration matches the controllers' certificate."
   return {
-    findings: [createFinding('webhookUnreachable', message)],
+    findings: [createFinding('webhookUnreachable', message, { sinceMs: webhookCalledAtMs })],
     summary: 'unreachable from the API server',
   }
 }

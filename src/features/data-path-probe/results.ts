@@ -25,6 +25,8 @@ export type CurrentDataPathResults = Readonly<{
   unlisted: readonly DataPathNodeCounts[]
   /** The running speakers whose report was ignored because of its age. */
   staleNodes: readonly string[]
+  /** By Service, the time of its oldest failure in any recent report, even in that of a speaker that has died since. */
+  failingSinceMs: ReadonlyMap<string, number>
 }>
 
 export type DataPathSources = Readonly<{
@@ -85,7 +87,12 @@ export function collectDataPathResults(
     }
   })
 
+  const recent = [...reportByNode.values()].flatMap((report) => (isStale(report) ? [] : report.results))
+  const failures = recent.filter(({ outcome }) => isDataPathFailure(outcome))
+  const oldestLast = failures.toSorted((a, b) => b.probedAtMs - a.probedAtMs)
+
   return {
+    failingSinceMs: new Map(oldestLast.map(({ service, probedAtMs }) => [service, probedAtMs])),
     listed: bySpeaker.flatMap(({ listed }) => listed),
     unlisted: bySpeaker.flatMap(({ unlisted }) => unlisted),
     staleNodes,

@@ -141,18 +141,20 @@ export function explainDataPath(
 
 function buildResultFact(result: ObservedDataPathResult, nowMs: number): ExplainFact {
   const { address: subject, port, node, outcome, from, probedAtMs } = result
-  const origin = `${from} ${formatApproximateAge(probedAtMs, nowMs)} ago`
+  const age = formatApproximateAge(probedAtMs, nowMs)
 
   if (isDataPathFailure(outcome)) {
     return {
-      ...buildFact('problem', describeDataPathFailure(result, outcome, origin), subject),
+      ...buildFact('problem', describeDataPathFailure(result, outcome, `${from} for at least ${age}`), subject),
       restates: DATA_PATH_FAILED_CODE,
     }
   }
   if (outcome === 'closed') {
     return { ...buildFact('note', describeClosedPort(port), subject), restates: 'targetPortClosed' }
   }
-  if (outcome === 'ok') return buildFact('ok', `port ${port} connects through ${node} (probed from ${origin})`, subject)
+  if (outcome === 'ok') {
+    return buildFact('ok', `port ${port} connects through ${node} (probed from ${from} ${age} ago)`, subject)
+  }
 
   const reason = isDataPathSkipReason(outcome) ? describeSkipReason(outcome, result.networkPolicy) : 'not probed yet'
   return buildFact('note', `not checked through ${node}: ${reason}`, subject)

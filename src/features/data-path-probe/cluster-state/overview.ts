@@ -8,6 +8,7 @@ import type { FullSnapshot } from '../../../diagnostics/checks/check.ts'
 import { type ClusterFacts } from '../../../diagnostics/cluster-facts.ts'
 import { readLastWriteMs } from '../../../diagnostics/rollout.ts'
 import { compareServiceRows, type ObservedDataPathResult } from '../../../diagnostics/status-response.ts'
+import { getAffectedObjectNames } from '../../../findings/finding.ts'
 import { ANNOUNCED_CONDITION } from '../../../ipam/service-status.ts'
 import { type ConfigurationState } from '../../../model/configuration-state.ts'
 import { formatList } from '../../../model/message-format.ts'
@@ -70,7 +71,10 @@ export async function addDataPathResults(snapshot: FullSnapshot, statusSources: 
   }
 
   const results = { ...reported, listed: listed.map((result) => markIfIntended(result, facts)) }
-  const findings = diagnoseDataPath(results, facts)
+  const findings = diagnoseDataPath(results, facts).map((finding) => {
+    const timesMs = getAffectedObjectNames(finding, 'Service').flatMap((key) => results.failingSinceMs.get(key) ?? [])
+    return { ...finding, sinceMs: Math.min(...timesMs) }
+  })
 
   const partlyProbed = overview.services.flatMap(({ service, state }) => {
     const ports = view.services.get(service)?.service.ports ?? []

@@ -82,7 +82,7 @@ export class DataPathProber {
 
   /** Returns the current results. Later probes modify the objects. */
   results(): Iterable<DataPathResult> {
-    return this.#table.values()
+    return this.#table.values().map((target) => this.#table.toReported(target))
   }
 
   /**

@@ -76,6 +76,8 @@ export class DataPathTargetTable {
   readonly #streaks = new Map<DataPathTarget, FailureStreak>()
   /** Counts the consecutive probes with the outcome `noReplyWithEbpf`, until that outcome is confirmed. */
   readonly #silentCounts = new WeakMap<DataPathTarget, number>()
+  /** The wall-clock time at which the current failure of a target was confirmed. */
+  readonly #failedAtMs = new WeakMap<DataPathTarget, number>()
   /** By `formatPathKey`: when a probe last passed, and when the targets of that path last got priority. */
   readonly #passedMs = new Map<string, number>()
   readonly #prioritizedMs = new Map<string, number>()
@@ -95,6 +97,12 @@ export class DataPathTargetTable {
 
   *values(): Generator<DataPathTarget> {
     for (const targets of this.#targets.values()) yield* targets
+  }
+
+  /** Returns the result to publish. A failure has the time of the probe that confirmed it, which tells its age. */
+  toReported(target: DataPathTarget): DataPathResult {
+    const probedAtMs = this.#failedAtMs.get(target)
+    return probedAtMs === undefined ? target : { ...target, probedAtMs }
   }
 
   isFailing(target: DataPathTarget): boolean {
@@ -262,6 +270,9 @@ export class DataPathTargetTable {
     const previous = target.outcome === outcome ? null : { ...target }
     target.outcome = outcome
     target.probedAtMs = probedAtMs
+    if (isDataPathFailure(outcome)) this.#failedAtMs.getOrInsert(target, probedAtMs)
+    else this.#failedAtMs.delete(target)
+
     if (previous) this.#onChange(previous, target)
   }
 }
