@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { FakeRevertCluster, SPEAKERS } from '../../../../test/framework/fake/revert-cluster.ts'
-import { BFD_PROFILES, BGP_PEERS, DAEMON_SETS, PODS, SERVICE_BGP_STATUSES } from '../../../kube/api-resources.ts'
+import { BFD_PROFILES, BGP_PEERS, DAEMON_SETS, NODES, PODS, SERVICE_BGP_STATUSES } from '../../../kube/api-resources.ts'
 import { buildNodeExclusionPatch, FRR_CONFIGURATIONS, RETIRED_BY_ANNOTATION } from '../../../kube/frr-k8s.ts'
 import { getNestedField } from '../../../lib/unstructured.ts'
 
@@ -37,6 +37,7 @@ function createCluster(states: readonly PodState[], { hasBfd = false } = {}): Fa
 
   const spec = { myASN: 64500, peerASN: 64501, peerAddress: '192.0.2.254', ...(hasBfd && { bfdProfile: 'fast' }) }
   cluster.api.put(BGP_PEERS, { metadata: { namespace, name: 'a' }, spec })
+  for (const name of ['n1', 'n2']) cluster.api.put(NODES, { metadata: { name, labels: { rack: name } } })
   cluster.api.put(BFD_PROFILES, { metadata: { namespace, name: 'fast' }, spec: {} })
   return cluster
 }
@@ -97,7 +98,7 @@ test('runRevert with BFD and --dry-run names the downtime, and the Services that
 
   assert.equal(await cluster.run({ isDryRun: true }), 0)
 
-  assert.match(cluster.context.stdout, /Each node in turn lacks its BGP routes for about 35 s, because/)
+  assert.match(cluster.context.stdout, /In turn, the BGP routes of n1 and n2 are missing for about 35 s, because/)
   assert.match(cluster.context.stdout, /Only one node announces Service default\/web-n2, so expect an outage/)
 })
 
@@ -107,6 +108,35 @@ test('runRevert with BFD does not count a skipped node as an announcer, and asks
 
   assert.deepEqual([await cluster.run({ skippedNodes: ['n2'] }), cluster.api.writes], [1, []])
   assert.match(cluster.context.stdout, /Only one node announces Service default\/web-n1,/)
+})
+
+/** Restricts the peer with BFD to the node of this name. */
+function selectBfdNode({ api }: FakeRevertCluster, rack: string): void {
+  api.patch(BGP_PEERS, { namespace, name: 'a' }, { spec: { nodeSelectors: [{ matchLabels: { rack } }] } })
+}
+
+for (const { node, expected } of [
+  { node: 'n1', expected: /routes of n1 are missing.*\n.*Only one node announces Service default\/web-n1,/ },
+  { node: 'none', expected: /^(?!.*Downtime)/s },
+]) {
+  test(`runRevert warns only about the nodes that a peer with BFD selects (${node})`, async () => {
+    const cluster = createCluster([], { hasBfd: true })
+    selectBfdNode(cluster, node)
+
+    assert.equal(await cluster.run({ isDryRun: true }), 0)
+
+    assert.match(cluster.context.stdout, expected)
+  })
+}
+
+test('runRevert waits for frr-k8s to be ready on a node that no peer with BFD selects', async () => {
+  const cluster = createCluster(['unready', 'unready'], { hasBfd: true })
+  selectBfdNode(cluster, 'n1')
+
+  assert.equal(await cluster.run({ isConfirmed: true }), 2)
+
+  assert.match(cluster.context.stderr, /it has not started on n2/)
+  assert.deepEqual(listDeletions(cluster), [])
 })
 
 const REQUIRED = 'requiredDuringSchedulingIgnoredDuringExecution'
