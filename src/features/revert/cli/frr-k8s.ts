@@ -1,10 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Restores frr-k8s in a revert, and finds out what downtime it causes with BFD. Every function throws KubeError. */
 import { ignoreNotFound } from '../../../kube/api.ts'
-import { BGP_PEERS, DAEMON_SETS, SERVICE_BGP_STATUSES } from '../../../kube/api-resources.ts'
+import { BGP_PEERS, DAEMON_SETS, NODES, SERVICE_BGP_STATUSES } from '../../../kube/api-resources.ts'
 import { FRR_CONFIGURATIONS, parseDaemonSetExcludedNodes, RETIRED_BY_ANNOTATION } from '../../../kube/frr-k8s.ts'
 import { deleteObject, updateObject } from '../../../kube/objects.ts'
-import { type Installation, listIfServed, readFrrDaemonSet } from './read-cluster.ts'
+import { getNodesMatchingObjectSelectors } from '../../../model/config/config-error-scope.ts'
+import { LabelIndex } from '../../../model/label-index.ts'
+import { parseNode } from '../../../model/node/node.ts'
+import { type Installation, listIfServed, readFrrDaemonSet, toKubeObjects } from './read-cluster.ts'
 import type { RevertTarget } from './target.ts'
 import { getServiceKey } from './verification.ts'
 
@@ -34,18 +37,32 @@ export async function cancelFrrRemoval(
   await updateObject(api, DAEMON_SETS, { namespace, name: metadata?.name ?? '', object })
 }
 
-/** Returns whether our speakers have the BFD port, without which the target's frr-k8s cannot become ready. */
-export async function isFrrBlockedByBfd({ api, namespace }: Installation, target: RevertTarget): Promise<boolean> {
+/** Returns the nodes on which our speaker has the BFD port, without which the target's frr-k8s cannot become ready. */
+export async function listNodesBlockingFrr(
+  { api, namespace }: Installation,
+  target: RevertTarget,
+): Promise<readonly string[]> {
   const peers = await listIfServed(api, BGP_PEERS, namespace)
-  return target.bgpMode === 'frr-k8s' && peers.some(({ spec }) => spec?.bfdProfile)
+  const bfdPeers = toKubeObjects(
+    BGP_PEERS,
+    peers.filter(({ spec }) => spec?.bfdProfile),
+  )
+  if (target.bgpMode !== 'frr-k8s' || bfdPeers.length === 0) return []
+
+  const nodes = new LabelIndex(toKubeObjects(NODES, await listIfServed(api, NODES)).map(parseNode))
+  return [...new Set(bfdPeers.flatMap((peer) => [...getNodesMatchingObjectSelectors(peer, nodes)]))].toSorted()
 }
 
-/** Returns the keys of the Services that exactly one node announces by BGP, not counting the `skippedNodes`. */
+/** Returns the keys of the Services that only one node announces by BGP, if that is one of the `bfdNodes`. */
 export async function listSingleNodeServices(
   { api, namespace }: Installation,
-  skippedNodes: readonly string[],
+  { bfdNodes, skippedNodes }: Record<'bfdNodes' | 'skippedNodes', readonly string[]>,
 ): Promise<readonly string[]> {
+  if (bfdNodes.length === 0) return []
+
   const statuses = await listIfServed(api, SERVICE_BGP_STATUSES, namespace)
   const counted = statuses.filter(({ status }) => !skippedNodes.includes(status?.node ?? ''))
-  return [...Map.groupBy(counted, getServiceKey)].flatMap(([key, { length }]) => (length === 1 ? key : []))
+  return [...Map.groupBy(counted, getServiceKey)].flatMap(([key, [first, ...others]]) =>
+    others.length === 0 && bfdNodes.includes(first?.status?.node ?? '') ? key : [],
+  )
 }

@@ -46,7 +46,8 @@ export async function listIfServed<T>(api: KubeApi, resource: ApiResource<T>, na
   return objects ?? []
 }
 
-function toKubeObjects(resource: ApiResource, items: readonly (AnyObject | null)[]): KubeObject[] {
+/** Parses the items of a list, and skips those that are invalid. */
+export function toKubeObjects(resource: ApiResource, items: readonly (AnyObject | null)[]): KubeObject[] {
   return items.flatMap((item) => {
     const parsed = parseKubeObject({ ...item, apiVersion: formatApiVersion(resource), kind: resource.kind }, '')
     return parsed.ok ? parsed.object : []

@@ -50,10 +50,11 @@ export function listVerificationGaps(target: RevertTarget, kinds: ReadonlySet<st
   return gaps.filter(({ applies }) => applies)
 }
 
-/** Says what clients lose if frr-k8s has to wait for the BFD port. Only one node announces each of the `services`. */
-export function describeBfdDowntime(services: readonly string[]): readonly string[] {
-  const eachNode =
-    'Each node in turn lacks its BGP routes for about 35 s, because frr-k8s can start only when our speaker has freed the BFD port.'
+/** Says what clients lose while frr-k8s waits for the BFD port on `nodes`. Only one node announces each Service. */
+export function describeBfdDowntime(nodes: readonly string[], services: readonly string[]): readonly string[] {
+  if (nodes.length === 0) return []
+
+  const eachNode = `In turn, the BGP routes of ${formatList(nodes)} are missing for about 35 s, because frr-k8s can start only when our speaker has freed the BFD port.`
   if (services.length === 0) return [eachNode]
 
   return [eachNode, `Only one node announces ${formatNamedList('Service', services)}, so expect an outage that long.`]
