@@ -25,6 +25,8 @@ export type CurrentDataPathResults = Readonly<{
   unlisted: readonly DataPathNodeCounts[]
   /** The running speakers whose report was ignored because of its age. */
   staleNodes: readonly string[]
+  /** By Service, the time of its oldest failure in any recent report, even in that of a speaker that has died since. */
+  failingSinceMs: ReadonlyMap<string, number>
 }>
 
 export type DataPathSources = Readonly<{
@@ -85,7 +87,12 @@ export function collectDataPathResults(
     }
   })
 
+  const recent = [...reportByNode.values()].flatMap((report) => (isStale(report) ? [] : report.results))
+  const failures = recent.filter(({ outcome }) => isDataPathFailure(outcome))
+  const oldestLast = failures.toSorted((a, b) => b.probedAtMs - a.probedAtMs)
+
   return {
+    failingSinceMs: new Map(oldestLast.map(({ service, probedAtMs }) => [service, probedAtMs])),
     listed: bySpeaker.flatMap(({ listed }) => listed),
     unlisted: bySpeaker.flatMap(({ unlisted }) => unlisted),
     staleNodes,
@@ -154,6 +161,25 @@ export function findServicesWithSuccess(
   const counted = rows.filter((row) => listProbedNodes(row).some(({ node }) => passingNodes.has(node)))
 
   return new Set([...passed, ...counted].map(({ service }) => service))
+}
+
+/** Returns the Services that have left a probe on an eBPF data plane unanswered, and that no other probe has reached. */
+export function findInconclusiveServices(
+  rows: readonly ServiceStatusRow[],
+  { listed, unlisted }: CurrentDataPathResults,
+): readonly ServiceStatusRow[] {
+  const byService = Map.groupBy(listed, ({ service }) => service)
+  const nodesWithUnlistedSuccess = new Set(unlisted.flatMap(({ node, ok }) => (ok > 0 ? node : [])))
+
+  return rows.filter((row) => {
+    const results = byService.get(row.service) ?? []
+    const outcomes = new Set(results.map(({ outcome }) => outcome))
+    if (!outcomes.has('noReplyWithEbpf') || outcomes.has('ok')) return false
+
+    // The result through another of the Service's nodes may be among the successes that a speaker has only counted.
+    const otherNodes = listProbedNodes(row).filter(({ node }) => results.every((result) => result.node !== node))
+    return !otherNodes.some(({ node }) => nodesWithUnlistedSuccess.has(node))
+  })
 }
 
 /** Returns the field of the counts to which an outcome contributes. */
