@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Tests the commands while a node announces an address on Layer 2 although it is not in the address's network. */
+import { buildStandingField } from '../../../test/framework/builders/diagnostics/standings.ts'
+import { parseCidr } from '../../net/prefix.ts'
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { buildNodeObject, NAMESPACE } from '../../../test/framework/builders/model/kube-objects.ts'
@@ -14,6 +16,8 @@ const OUTSIDE = {
   networks: [{ prefix: '203.0.113.0/24' }],
 }
 const INSIDE = { networks: [{ prefix: '192.0.2.0/24' }] }
+
+const buildPublished = (prefix: string) => buildStandingField({ networks: [parseCidr(prefix) ?? assert.fail()] })
 
 /** node-1 announces default/web. `first` and `second` are what the speakers on node-1 and node-2 report. */
 function createCluster(first: object, second: object, acknowledged = 'poolOutsideNetworks') {
@@ -36,6 +40,13 @@ function createCluster(first: object, second: object, acknowledged = 'poolOutsid
 
 for (const { name, first, second, acknowledged, codes = [] } of [
   { name: 'only another node is in the network', first: OUTSIDE, second: INSIDE, codes: ['announcedOutsideNetwork'] },
+  {
+    name: "the announcer is only in the network of the pool's other addresses",
+    first: buildPublished('192.0.2.16/28'),
+    second: buildPublished('192.0.2.0/28'),
+    codes: ['announcedOutsideNetwork'],
+  },
+  { name: 'both nodes publish the network', first: buildPublished('192.0.2.0/28'), second: buildPublished('192.0.2.0/28') },
   { name: 'the announcer is in the network', first: INSIDE, second: OUTSIDE },
   { name: 'the pool is routed to all nodes', first: OUTSIDE, second: OUTSIDE },
   { name: 'the other node has not reported its networks yet', first: OUTSIDE, second: {} },
