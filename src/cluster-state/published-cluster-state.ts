@@ -18,8 +18,8 @@ export type PublishedSpeakers = Readonly<{
   standings: SpeakerStandings
   /** The nodes with a running speaker. If it is null or absent, every reachable node is assumed to have one. */
   speakers?: Pick<ReadonlySet<string>, 'has'> | null
-  /** The nodes whose speaker has a running Pod, but does not answer. */
-  dead?: Pick<ReadonlySet<string>, 'has'>
+  /** The nodes whose speaker has stopped or does not answer, although its Pod may still be listed as running. */
+  dead?: ReadonlySet<string>
 }>
 
 /** Stands in for a missing standing. It rules the node out for nothing. */

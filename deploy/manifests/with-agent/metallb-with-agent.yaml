@@ -1395,7 +1395,8 @@ spec:
                           minimum: 0
                           type: integer
                         probeTime:
-                          description: When the probe was sent.
+                          description: When the probe was sent. For a failure, when
+                            it was confirmed.
                           format: date-time
                           type: string
                         protocol:

@@ -88,7 +88,7 @@ async function runCommand(command: string): Promise<string> {
     ...INSTALLED_FACTS,
     ...speakerFacts,
     conflicts: [],
-    endpoints: assumeEndpointsOn(speakers.keys()),
+    endpoints: assumeEndpointsOn(speakerFacts.speakers.keys()),
     states: [{ metadata: { name: 'speaker-worker-2' }, status: { notAnnounced: [NOT_ANNOUNCED] } }].map(
       parseConfigurationState,
     ),

@@ -1,13 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Tests the commands while a node announces an address on Layer 2 although it is not in the address's network. */
-import { buildStandingField } from '../../../test/framework/builders/diagnostics/standings.ts'
-import { parseCidr } from '../../net/prefix.ts'
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { buildStandingField } from '../../../test/framework/builders/diagnostics/standings.ts'
 import { buildNodeObject, NAMESPACE } from '../../../test/framework/builders/model/kube-objects.ts'
 import { createDiagnosedCluster, readClusterStatus } from '../../../test/framework/fake/diagnosed-cluster.ts'
 import { needsAttention } from '../../findings/finding.ts'
 import { CONFIGURATION_STATES, IP_ADDRESS_POOLS, NODES, PODS } from '../../kube/api-resources.ts'
+import { parseCidr } from '../../net/prefix.ts'
 import { runExplain } from '../explain/main.ts'
 
 const OUTSIDE = {
@@ -46,7 +47,11 @@ for (const { name, first, second, acknowledged, codes = [] } of [
     second: buildPublished('192.0.2.0/28'),
     codes: ['announcedOutsideNetwork'],
   },
-  { name: 'both nodes publish the network', first: buildPublished('192.0.2.0/28'), second: buildPublished('192.0.2.0/28') },
+  {
+    name: 'both nodes publish the network',
+    first: buildPublished('192.0.2.0/28'),
+    second: buildPublished('192.0.2.0/28'),
+  },
   { name: 'the announcer is in the network', first: INSIDE, second: OUTSIDE },
   { name: 'the pool is routed to all nodes', first: OUTSIDE, second: OUTSIDE },
   { name: 'the other node has not reported its networks yet', first: OUTSIDE, second: {} },

@@ -139,7 +139,7 @@ export async function explainService(entry: CachedService, context: ExplainConte
  * unknown. The fix is also null if no edit is needed or none is known to help.
  */
 async function runDryRuns({ service, row, endpoints }: Subject, context: ExplainContext) {
-  const { view, status } = context
+  const { view, cluster, status } = context
   const { key } = service
   const { model } = view.configuration
   const unreadable = findUnreadableReason(view, 'Namespace', 'AddressReservation', 'LastGoodConfig')

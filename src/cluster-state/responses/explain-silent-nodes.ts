@@ -4,6 +4,7 @@
  */
 
 import { buildFact, type ExplainFact } from '../../diagnostics/explain-response.ts'
+import { findUnresponsiveSpeakers } from '../../diagnostics/speaker-liveness.ts'
 import { hasRunningSpeaker } from '../../diagnostics/status-findings.ts'
 import { parseSpeakerFinding } from '../../findings/speaker-findings.ts'
 import type { PublishedSpeakers } from '../published-cluster-state.ts'
@@ -46,10 +47,11 @@ export function findSilentNodes({ status, cluster }: ExplainContext): ReadonlyMa
 
 /** Returns what the planner needs to know about the speakers. A node whose silence is doubtful counts as alive. */
 export function findPublishedSpeakers(context: ExplainContext): PublishedSpeakers {
-  const { speakers, standings } = context.cluster
-  const silentNodes = findSilentNodes(context)
+  const { speakers, standings, states } = context.cluster
+  const unresponsive = findUnresponsiveSpeakers(context.status.nodes, states ?? [])
+  const doubtful = [...findSilentNodes(context).values()].flatMap(({ node, isConfirmed }) => (isConfirmed ? [] : node))
 
-  return { speakers, standings, dead: { has: (node) => silentNodes.get(node)?.isConfirmed === true } }
+  return { speakers, standings, dead: unresponsive.difference(new Set(doubtful)) }
 }
 
 /**

@@ -40,6 +40,8 @@ export type DryRunResult = Readonly<{
   error: AllocationError | null
   /** A node that would announce the Service, or null if none would. */
   announcer: string | null
+  /** Whether the speakers' ranks are known. Otherwise another node than `announcer` may announce. */
+  isRankKnown: boolean
   model: ConfigModel
   /** The allocations of all other Services. */
   table: AllocationTable
@@ -115,8 +117,16 @@ export class ServiceDryRunner {
     if (displaced) recordAllocation(table, displaced.service)
 
     const allocatedService = { ...service, ingress: (allocation?.ips ?? []).map((ip) => ({ ip })) }
-    const announcer = findAnnouncer(allocatedService, endpoints, buildPublishedClusterState(model, speakers))
-    return { service: allocatedService, error, announcer, model, table }
+    const clusterState = buildPublishedClusterState(model, speakers)
+    const announcer = findAnnouncer(allocatedService, endpoints, clusterState)
+    return {
+      service: allocatedService,
+      error,
+      announcer,
+      isRankKnown: clusterState.unranked.length === 0,
+      model,
+      table,
+    }
   }
 }
 

@@ -78,10 +78,10 @@ export function formatFix(
   findings: readonly Finding[],
   { assumesEndpoints = false } = {},
 ): ExplainResponse['remediation'] {
-  const { service, announcer } = outcome
+  const { service, announcer, isRankKnown } = outcome
   const addresses = service.ingress.map(({ ip }) => ip)
 
-  let announcerClause = `, and ${announcer} announces it`
+  let announcerClause = `, and ${isRankKnown ? announcer : 'a node'} announces it`
   if (announcer === null) announcerClause = ', but no node announces it yet'
   else if (assumesEndpoints) announcerClause = ', but it is announced only once it has a ready endpoint'
 
