@@ -146,6 +146,12 @@ export class BfdMeshSessions {
     return this.#options.fastPath.readSilenceMs(runner.id) <= detectMs / 2
   }
 
+  /** Returns the time since the last packet from the named speaker, or the gap before that packet if it was longer. */
+  readSilenceMs(name: string): number {
+    const runner = this.#peers.get(name)?.runner
+    return runner ? this.#options.fastPath.readSilenceMs(runner.id) : 0
+  }
+
   /** Returns the state of the BFD session with the named speaker, or undefined if there is no session. */
   getState(name: string): BfdState | undefined {
     return this.#peers.get(name)?.runner?.session.state

@@ -6,6 +6,7 @@ import type { FullSnapshot } from '../diagnostics/checks/check.ts'
 import type { ClusterFacts } from '../diagnostics/cluster-facts.ts'
 import type { OnDemandDataPathProbes } from '../findings/data-path-result.ts'
 import type { Json } from '../lib/kube-json.ts'
+import type { ServiceL2StatusStatus } from '../model/resources.generated.ts'
 import type { Endpoint } from '../model/service/endpoint-slice.ts'
 import type { SpeakerCachedService } from '../model/service/service.ts'
 import type { ClusterView } from './cluster-view.ts'
@@ -24,6 +25,8 @@ export type StatusSources = Readonly<{
   mayHavePluginPolicies(): Promise<boolean>
   /** Resolves to the endpoints of a Service that shares an address with the explained Service, or to null. */
   fetchEndpoints(service: SpeakerCachedService): Promise<readonly Endpoint[] | null>
+  /** The status of each ServiceL2Status. */
+  l2Statuses?: readonly ServiceL2StatusStatus[]
   /** Overrides `mayBgpStatusesBeSampled`, whose result is wrong if only some of the Services have been read. */
   isBgpSampled?: boolean
   /** The results of `doctor --probe`, which replace those that the speakers have published. */

@@ -7,38 +7,40 @@ import type { CoreV1Event } from '@kubernetes/client-node'
 import * as v from 'valibot'
 import type { Json } from '../lib/kube-json.ts'
 import { Name, parseOrNull } from '../model/schema.ts'
+import { AddressMove } from './address-move.ts'
 
-export type AnnouncerChangeRow = Readonly<{
-  at: string
-  service: string
-  node: string
-  protocol: 'layer2' | 'bgp'
-}>
+/** A move of a Layer 2 Service to `node`. */
+export type AnnouncerChangeRow = AddressMove & Readonly<{ service: string; node: string }>
 
-type Announcer = Pick<AnnouncerChangeRow, 'node' | 'protocol'>
+/** The node that starts to announce a Service. `move` is absent for a first announcement, and with BGP. */
+export type Announcer = Readonly<{ node: string; protocol: 'layer2' | 'bgp'; move?: AddressMove | undefined }>
 
 const NODE_ANNOTATION = 'metallb.io/announcing-node'
 const PROTOCOL_ANNOTATION = 'metallb.io/announcing-protocol'
+const MOVE_ANNOTATION = 'metallb.io/move'
 
-const Annotations = v.object({ [NODE_ANNOTATION]: Name, [PROTOCOL_ANNOTATION]: v.picklist(['layer2', 'bgp']) })
+const MoveAnnotations = v.object({
+  [NODE_ANNOTATION]: Name,
+  [MOVE_ANNOTATION]: v.pipe(v.string(), v.parseJson(), AddressMove),
+})
 
-/** Returns the annotations that name the node which starts to announce a Service, and its protocol. */
-export function buildNodeAssignedAnnotations({ node, protocol }: Announcer): v.InferOutput<typeof Annotations> {
-  return { [NODE_ANNOTATION]: node, [PROTOCOL_ANNOTATION]: protocol }
+/** Returns the annotations that name the node which starts to announce a Service, its protocol, and the move. */
+export function buildNodeAssignedAnnotations({ node, protocol, move }: Announcer): Readonly<Record<string, string>> {
+  return {
+    [NODE_ANNOTATION]: node,
+    [PROTOCOL_ANNOTATION]: protocol,
+    ...(move && { [MOVE_ANNOTATION]: JSON.stringify(move) }),
+  }
 }
 
 /**
- * Parses an untrusted Event into the times at which the Service moved to the Event's node, the latest first. A repeated
- * Event keeps only the times of the first and the last move. Returns an empty list if the Event lacks a time or valid
- * annotations. MetalLB's speakers do not write the annotations.
+ * Parses an untrusted Event into a list of the one move that it reports. The list is empty for a first announcement,
+ * for invalid annotations, and for the Events of MetalLB's speakers, which have none.
  */
-export function parseNodeAssignedEvent(event: Json<CoreV1Event>): readonly AnnouncerChangeRow[] {
-  const { metadata, involvedObject, firstTimestamp, lastTimestamp, count = 1 } = event
-  const annotations = parseOrNull(Annotations, metadata?.annotations)
-  if (!annotations || !lastTimestamp) return []
+export function parseNodeAssignedEvent({ metadata, involvedObject }: Json<CoreV1Event>): readonly AnnouncerChangeRow[] {
+  const annotations = parseOrNull(MoveAnnotations, metadata?.annotations)
+  if (!annotations) return []
 
   const service = `${involvedObject?.namespace ?? ''}/${involvedObject?.name ?? ''}`
-  const move = { service, node: annotations[NODE_ANNOTATION], protocol: annotations[PROTOCOL_ANNOTATION] }
-  const last = { ...move, at: lastTimestamp }
-  return count > 1 && firstTimestamp ? [last, { ...move, at: firstTimestamp }] : [last]
+  return [{ ...annotations[MOVE_ANNOTATION], service, node: annotations[NODE_ANNOTATION] }]
 }

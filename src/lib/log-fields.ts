@@ -9,6 +9,8 @@ export type LogFields = Readonly<
     event: string
     /** An error code documented in docs/reference/errors.md. */
     code: string
+    /** Why an address has moved or routes were withdrawn, as documented in docs/reference/events.md. */
+    cause: string
     /** A Service as `namespace/name`. */
     service: string
     services: readonly string[]

@@ -175,6 +175,7 @@ const RULES = [
 ] as const satisfies readonly RankingRule<string>[]
 
 export type RankingCode = (typeof RULES)[number]['code']
+export const RANKING_CODES = new Set<RankingCode>(RULES.map(({ code }) => code))
 
 const LAYER2_RULES: readonly RankingRule[] = RULES.filter((rule) => 'layer2' in rule)
 const BGP_RULES: readonly RankingRule[] = RULES.filter((rule) => 'bgp' in rule)

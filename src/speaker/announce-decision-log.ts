@@ -5,12 +5,16 @@
  */
 import type { Log } from '../lib/log.ts'
 import { getNeighborProtocol } from '../net/neighbor-fast-path.ts'
+import type { RankReason } from '../plan/l2.ts'
+import { findWithdrawalCause, type MoveCause } from '../plan/move-cause.ts'
 import type { SkipReason } from '../plan/skip-reason.ts'
 
 /** The planner's result for one Service and one protocol. */
-type DecisionInput =
-  | Readonly<{ announce: true; ips: readonly string[]; peers?: readonly string[] }>
-  | Readonly<{ announce: false; reason: SkipReason; message: string; outrankedBy?: string | null | undefined }>
+type DecisionInput = Readonly<{ rankReason?: RankReason }> &
+  (
+    | Readonly<{ announce: true; ips: readonly string[]; peers?: readonly string[] }>
+    | Readonly<{ announce: false; reason: SkipReason; message: string; outrankedBy?: string | null | undefined }>
+  )
 
 export const ANNOUNCE_PROTOCOLS = ['layer2', 'bgp'] as const
 export type AnnounceProtocol = (typeof ANNOUNCE_PROTOCOLS)[number]
@@ -29,15 +33,24 @@ export type AnnounceDecision = Readonly<{
   higherRanked?: string | undefined
 }>
 
+/** `before` is undefined for a first decision, and `now` is built from `input`. */
+type DecisionChange = Readonly<{ before: AnnounceDecision | undefined; now: AnnounceDecision; input: DecisionInput }>
+
 /** Stores the latest announcement decision per Service for one protocol, and logs each change. */
 export class AnnounceDecisionLog {
   readonly #node: string
   readonly #protocol: AnnounceProtocol
   readonly #log: Log
   readonly #decisions = new Map<string, AnnounceDecision>()
+  readonly #onRoutesWithdrawn: ((cause: MoveCause) => void) | undefined
   #changeCount = 0
 
-  constructor({ node, log }: Readonly<{ node: string; log: Log }>, protocol: AnnounceProtocol) {
+  constructor(
+    { node, log }: Readonly<{ node: string; log: Log }>,
+    protocol: AnnounceProtocol,
+    onRoutesWithdrawn?: (cause: MoveCause) => void,
+  ) {
+    this.#onRoutesWithdrawn = onRoutesWithdrawn
     this.#node = node
     this.#protocol = protocol
     this.#log = log
@@ -79,29 +92,36 @@ export class AnnounceDecisionLog {
     if (input === null) this.#decisions.delete(key)
     else this.#decisions.set(key, now)
 
-    this.#logChange(key, before, now)
+    this.#logChange(key, { before, now, input: input ?? NOT_ADVERTISED })
   }
 
   /** Records that the Service was deleted. */
   recordDeletion(key: string): void {
     const before = this.#decisions.get(key)
     this.#decisions.delete(key)
-    if (before) this.#logChange(key, before, buildDecision(DELETED))
+    if (before) this.#logChange(key, { before, now: buildDecision(DELETED), input: DELETED })
   }
 
-  /** Counts and logs a decision that differs from the previous one. `before` is undefined for a first decision. */
-  #logChange(service: string, before: AnnounceDecision | undefined, now: AnnounceDecision): void {
+  /** Counts and logs a decision that differs from the previous one. */
+  #logChange(service: string, { before, now, input }: DecisionChange): void {
     const isSameOutcome = before?.fingerprint === now.fingerprint
-    if (!isSameOutcome || before.peers?.join() !== now.peers?.join()) this.#changeCount++
-    if (isSameOutcome) return
+    if (isSameOutcome && before.peers?.join() === now.peers?.join()) return
+    this.#changeCount++
+
+    const cause = before && hasLostRoutes(before, now) ? findWithdrawalCause(input) : undefined
+    if (cause) this.#onRoutesWithdrawn?.(cause)
 
     const protocol = this.#protocol
     const origin = `from node "${this.#node}" with protocol "${protocol}"`
     const isAnnounced = now.ips.length > 0
+    if (isAnnounced && before && cause) {
+      const fields = { event: 'routesWithdrawn', service, ips: before.ips, node: this.#node, cause }
+      this.#log.info(`some routes are withdrawn ${origin} (${cause})`, fields)
+    }
+    if (isSameOutcome) return
+
     if (isAnnounced) {
-      // The node that outranked this one in the previous decision is the leader that this node replaces.
-      const previousLeader = before?.higherRanked
-      const details = protocol === 'layer2' ? formatLeaderMessage(now.ips, previousLeader) : now.ips.join(', ')
+      const details = protocol === 'layer2' ? formatLeaderMessage(now.ips) : now.ips.join(', ')
       const fields = { event: 'serviceAnnounced', service, ips: now.ips, protocol }
       this.#log.info(`announcing ${origin}: ${details}`, fields)
       return
@@ -110,7 +130,7 @@ export class AnnounceDecisionLog {
     const { reason: code = '', message = '' } = now.skipReason
     const wasAnnounced = before !== undefined && before.ips.length > 0
     if (wasAnnounced) {
-      const fields = { event: 'serviceWithdrawn', service, ips: before.ips, protocol, code }
+      const fields = { event: 'serviceWithdrawn', service, ips: before.ips, protocol, code, ...(cause && { cause }) }
       this.#log.info(`withdrawn ${origin}: ${message}`, fields)
     } else {
       this.#log.debug?.(`not announcing ${origin}: ${message}`, { service, protocol, code })
@@ -125,14 +145,16 @@ const NOT_ADVERTISED = {
   message: 'no advertisement of this protocol selects the Service any more',
 } as const
 
-/**
- * Formats the log message for winning the Layer 2 election. `previousLeader` is the node that announced the addresses
- * before, if that was another node.
- */
-function formatLeaderMessage(ips: readonly string[], previousLeader: string | undefined): string {
-  const suffix = previousLeader === undefined ? '' : ` in place of ${previousLeader}`
+/** Reports whether a BGP decision drops an address or a peer of the previous one. */
+function hasLostRoutes({ ips, peers }: AnnounceDecision, now: AnnounceDecision): boolean {
+  if (!peers) return false
+  return ips.some((ip) => !now.ips.includes(ip)) || peers.some((peer) => !now.peers?.includes(peer))
+}
+
+/** Formats the log message for winning the Layer 2 election. */
+function formatLeaderMessage(ips: readonly string[]): string {
   const protocols = [...new Set(ips.map(getNeighborProtocol))].join(' and ')
-  return `leader for ${ips.join(', ')}${suffix}; gratuitous ${protocols} packets announce it`
+  return `leader for ${ips.join(', ')}; gratuitous ${protocols} packets announce it`
 }
 
 function buildDecision(input: DecisionInput): AnnounceDecision {

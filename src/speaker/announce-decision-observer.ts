@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Defines the callbacks through which the speaker notifies other components of its announcement decisions. */
+import type { AddressMove } from '../findings/address-move.ts'
 import type { Problem } from '../lib/config-problem.ts'
 import type { Node } from '../model/node/node.ts'
 import type { BgpPlan } from '../plan/bgp.ts'
@@ -26,6 +27,8 @@ export type PlannedService = Readonly<{
 export interface AnnounceDecisionObserver {
   /** Called each time a Service is planned, even if its plan is unchanged. */
   onPlanned(planned: PlannedService): void
+  /** Called shortly after `onPlanned` if this node has taken a Layer 2 Service over from another node. */
+  onMoved?(key: string, move: AddressMove): void
   /** Called when speakers join, leave or change their metadata. Only the affected Services are replanned. */
   onMembersChanged(): void
   /**

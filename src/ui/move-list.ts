@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import type { ServiceStatusRow } from '../diagnostics/status-response.ts'
+import { describeCauseAndGap } from '../findings/address-move-text.ts'
 import type { AnnouncerChangeRow } from '../findings/node-assigned-event.ts'
 import { formatTime } from '../lib/time-format.ts'
 import { createElement, createMutedParagraph, type DomChild } from './dom.ts'
@@ -10,9 +11,8 @@ const MAX_RECENT_MOVES = 3
 const RECENT_MOVE_AGE_MS = 600_000
 
 /**
- * Renders which node began to announce which Service, newest first. If a Service, an address or a node is selected,
- * only its moves are listed. The list is built from Events, which can be lost and do not report withdrawals. It
- * therefore names neither a previous node nor a duration.
+ * Renders the moves of Layer 2 Services, newest first. If a Service, an address or a node is selected, only its moves
+ * are listed. The list is built from Events, which can be lost and which expire.
  */
 export function renderMoveList(
   moves: readonly AnnouncerChangeRow[] | null,
@@ -28,14 +28,16 @@ export function renderMoveList(
   const isFiltered = ['service', 'address', 'node'].includes(kind)
   const addressUsers = services.filter((row) => row.addresses.includes(name)).map((row) => row.service)
   const serviceNames = new Set([name, ...addressUsers])
-  const matching = moves.filter(({ service, node }) => !isFiltered || serviceNames.has(service) || node === name)
+  const matching = moves.filter(
+    ({ service, node, from }) => !isFiltered || serviceNames.has(service) || node === name || from === name,
+  )
 
   const scope = isFiltered ? ` for ${name}` : ''
   if (matching.length === 0) return [createMutedParagraph(`No recent Event reports a move${scope}.`)]
 
   return [
     createMutedParagraph(
-      `Each line shows when a node began to announce a Service. The list${scope} is read from Events, so it may be incomplete.`,
+      `The list of Layer 2 moves${scope} is read from Events, so it may be incomplete. A Service's details show its last move even after the Event has expired.`,
     ),
     createElement('ol', { class: 'moves' }, ...matching.slice(0, MAX_LISTED_MOVES).map(renderMove)),
   ]
@@ -44,7 +46,7 @@ export function renderMoveList(
 /** Returns the moves of the ten minutes before the time `at`, in their original order. */
 export function listRecentMoves(moves: readonly AnnouncerChangeRow[], at: string): readonly AnnouncerChangeRow[] {
   // The clock of a node may be ahead.
-  return moves.filter((move) => Math.abs(Date.parse(at) - Date.parse(move.at)) < RECENT_MOVE_AGE_MS)
+  return moves.filter((move) => Math.abs(Date.parse(at) - Date.parse(move.time)) < RECENT_MOVE_AGE_MS)
 }
 
 /** Renders the first few moves for the page's header, where a failover is visible without scrolling. */
@@ -56,20 +58,19 @@ export function renderRecentMoves(moves: readonly AnnouncerChangeRow[]): readonl
   return [createElement('h2', {}, title), createElement('ol', {}, ...shown.map(renderMove))]
 }
 
-function renderMove({ at, service, node, protocol }: AnnouncerChangeRow): DomChild {
-  // With BGP, one node writes the Event on behalf of all nodes that announce the Service.
-  const how = protocol === 'bgp' ? 'BGP, possibly with other nodes' : 'Layer 2'
+function renderMove(move: AnnouncerChangeRow): DomChild {
+  const { time, service, node } = move
   return createElement(
     'li',
     {},
-    createElement('time', { datetime: at }, formatTime(at)),
+    createElement('time', { datetime: time }, formatTime(time)),
     createElement(
       'span',
       {},
       createElement('a', { href: buildSelectionHref('service', service) }, service),
       ' → ',
       createElement('a', { href: buildSelectionHref('node', node) }, node),
-      createElement('span', { class: 'faint' }, ` (${how})`),
+      createElement('span', { class: 'faint' }, ` because ${describeCauseAndGap(move)}`),
     ),
   )
 }

@@ -30,6 +30,7 @@ import {
   registerNftablesAgentMetrics,
   registerSpeakerMetrics,
 } from '../../src/speaker/metrics.ts'
+import { MoveStats } from '../../src/speaker/move-stats.ts'
 import { listRepoFiles, readRepoFile } from './repo-files.ts'
 
 type MetricRow = Readonly<{ name: string; type: string; labels: string; component: string }>
@@ -95,6 +96,7 @@ function listRegisteredMetrics(daemon: DaemonName | 'control-plane-speaker'): st
     }
     const conflicts = { active: failIfCalled, counts: failIfCalled }
     registerSpeakerMetrics(metrics, { node: '', configuration, conflicts, ...stats })
+    new MoveStats().register(metrics)
     registerForwardingMetrics(metrics, { read: failIfCalled })
     registerPingMetrics(metrics, failIfCalled)
     registerNftablesAgentMetrics(metrics, failIfCalled)

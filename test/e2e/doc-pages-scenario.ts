@@ -50,7 +50,9 @@ export async function runDocPagesScenario(t: TestContext, { hasGuides }: { hasGu
 
   await t.test('troubleshooting.md shows the status, and explains a pending Service', async () => {
     const page = getPage('troubleshooting')
-    await page.run('Start with the status')
+    await page.run('Start with the status', 'Who had this address when?')
+    // test/integration/apiserver/speaker/move-causes.test.ts runs this section after a power loss.
+    page.take('Why did it move?')
     await fixture.shell.runOrFail('kubectl annotate service web metallb.io/address-pool=defualt')
     await page.run('EXTERNAL-IP stays pending')
     await fixture.shell.runOrFail('kubectl annotate service web metallb.io/address-pool-')

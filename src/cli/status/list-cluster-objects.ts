@@ -39,6 +39,7 @@ import { OperationalError } from '../../lib/errors.ts'
 import type { AnyObject, Json } from '../../lib/kube-json.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
 import { TimeSlicer } from '../../lib/time-slicer.ts'
+import type { ServiceL2StatusStatus } from '../../model/resources.generated.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { describeError, findMissingCrd } from '../cluster/describe-error.ts'
 
@@ -111,6 +112,7 @@ export type ClusterObjects = Awaited<ReturnType<typeof listFactObjects>> &
     competingManagers: ReadonlyMap<string, string>
     peers: readonly KubeObject[] | null
     announcements: AnnouncementIndex | null
+    l2Statuses: readonly ServiceL2StatusStatus[]
     pods: readonly Json<V1Pod>[] | null
     /** The Deployments and DaemonSets of the installation's namespace that could be read. */
     workloads: readonly Workload[]
@@ -137,6 +139,7 @@ export async function listClusterObjects(
 
   // All lists run concurrently. A failure of a required list is held back until the optional lists have ended.
   const competingManagers = new Map<string, string>()
+  const l2Statuses: ServiceL2StatusStatus[] = []
   const required = Promise.allSettled([
     listNeededServices(
       (serviceScope) => lister.listServices(serviceScope, competingManagers),
@@ -170,7 +173,9 @@ export async function listClusterObjects(
     // The status objects go straight into the index of announcements.
     failures.tolerate(
       'ServiceL2Status',
-      lister.fill(index.createStatusStore('layer2'), SERVICE_L2_STATUSES, statusScope),
+      lister.fill(index.createStatusStore('layer2'), SERVICE_L2_STATUSES, statusScope, ({ status = {} }) =>
+        l2Statuses.push(status),
+      ),
     ),
     failures.tolerate(
       'ServiceBGPStatus',
@@ -199,6 +204,7 @@ export async function listClusterObjects(
     competingManagers,
     peers,
     announcements,
+    l2Statuses,
     pods,
     workloads,
     daemonSets,
@@ -256,7 +262,7 @@ async function listFactObjects(lister: Lister, namespace: string, failures: Read
   return { globalServices, serviceCidrs, configurationStates, sessionStates, conflictEvents }
 }
 
-/** Lists the recent changes of the announcing nodes, the latest first. Returns null if the Events are unreadable. */
+/** Lists the recent moves of Layer 2 Services, the latest first. Returns null if the Events are unreadable. */
 export async function listAnnouncerChanges(cluster: Cluster): Promise<readonly AnnouncerChangeRow[] | null> {
   const listing = new Lister(cluster).listRaw(EVENTS, { fieldSelector: 'reason=nodeAssigned' })
   const events = await new ReadFailures().tolerate('Event', listing)
@@ -309,10 +315,16 @@ class Lister {
     return objects
   }
 
-  /** Adds the listed objects to `store`, and returns that store. */
-  async fill(store: ObjectStore, resource: ApiResource, scope: ListScope): Promise<ObjectStore> {
+  /** Adds the listed objects to `store`, and returns that store. `onObject` sees each of them untrimmed. */
+  async fill<T>(
+    store: ObjectStore,
+    resource: ApiResource<T>,
+    scope: ListScope,
+    onObject?: (object: T) => void,
+  ): Promise<ObjectStore> {
     await this.#list(resource, scope, (object) => {
       addToStore(store, object)
+      onObject?.(object)
       return null
     })
     return store

@@ -136,6 +136,7 @@ export async function readCluster(cluster: Cluster, clock: Clock, options: ReadO
   const sources = {
     view: { ...view, ...(hasUnreadableInputs && { unreadable: failures.reasons }) },
     cluster: facts,
+    l2Statuses: objects.l2Statuses,
     listNetworkPolicies: (tenant: string) => listNetworkPolicies(cluster, tenant),
     mayHavePluginPolicies: () => mayHavePluginPolicies(cluster),
     fetchEndpoints: (service: NamespacedName) =>

@@ -28,6 +28,7 @@ import type { Service } from '../../model/service/service.ts'
 import { describeSharers } from '../../plan/shared-nodes.ts'
 import { collectNonServiceAddresses } from '../non-service-addresses.ts'
 import type { CachedService } from '../service-cache.ts'
+import { listLastMoveSteps } from './explain-last-move.ts'
 import { buildPerNodeExplanationSteps, collectNodeInputs } from './explain-nodes.ts'
 import { IMPORT_POLICY_STEP } from './explain-objects.ts'
 import { listPoolSteps } from './explain-pool-choice.ts'
@@ -126,7 +127,7 @@ export async function explainService(entry: CachedService, context: ExplainConte
     // If the Service is healthy, `row.since` is the time at which it got its address. That time is omitted if a node is
     // dead, because a reader would mistake it for the start of the outage.
     since: deadNodes.length > 0 && !isServiceUnhealthy(row) ? null : row.since,
-    steps: [...steps, ...trafficSteps],
+    steps: [...steps, ...trafficSteps, ...listLastMoveSteps(row, context)],
     history: listRecentDecisions(row, history),
     // A fix is useless if it leaves the Service with an address in the Pod network or the Service network.
     remediation: isInClusterNetwork ? null : remediation,

@@ -17,7 +17,7 @@ export type AddressProbeExplainer = (users: readonly ServiceStatusRow[], vipOwne
 /** The data sources that `metallb explain` uses. */
 export type ExplainInputs = Pick<
   StatusSources,
-  'view' | 'cluster' | 'certificate' | 'listNetworkPolicies' | 'mayHavePluginPolicies' | 'fetchEndpoints'
+  'view' | 'cluster' | 'certificate' | 'listNetworkPolicies' | 'mayHavePluginPolicies' | 'fetchEndpoints' | 'l2Statuses'
 > &
   Readonly<{
     history: Pick<RecentLogBuffer, 'findEntries'>

@@ -47,12 +47,10 @@ export function parseAddressConflictEvents(
 
 const MAX_MOVES = 500
 
-/**
- * Parses the `nodeAssigned` events with which speakers report that they start announcing a Service, the latest first.
- */
+/** Parses the moves that `nodeAssigned` Events report, the latest first. */
 export function parseAnnouncerChanges(events: readonly Json<CoreV1Event>[]): readonly AnnouncerChangeRow[] {
   const all = events.flatMap(parseNodeAssignedEvent)
-  return all.toSorted((a, b) => compareStrings(b.at, a.at)).slice(0, MAX_MOVES)
+  return all.toSorted((a, b) => compareStrings(b.time, a.time)).slice(0, MAX_MOVES)
 }
 
 /**

@@ -33,7 +33,15 @@ function createFixture(meta: Uint8Array, { answers = false } = {}) {
       state.hooks.push(hooks)
       const set = (peers: readonly { name: string }[]) => void (state.meshPeers = peers.map(({ name }) => name))
       const isUp = (name: string) => state.up.has(name)
-      return { set, isUp, isSteady: isUp, poll: () => false, getState: () => undefined, close() {} }
+      return {
+        set,
+        isUp,
+        isSteady: isUp,
+        readSilenceMs: () => 0,
+        poll: () => false,
+        getState: () => undefined,
+        close() {},
+      }
     },
     getGossip: () => ({
       members: () => NAMES.map(buildMember),

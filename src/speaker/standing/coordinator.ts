@@ -11,7 +11,7 @@ import type { PlannedService } from '../announce-decision-observer.ts'
 import type { HealthCheckSetup } from '../health-checks/setup.ts'
 import type { MemberlistConfig } from '../membership/config.ts'
 import type { MemberlistLink } from '../membership/memberlist-link.ts'
-import type { SpeakerMembership } from '../membership/membership.ts'
+import type { Departure, SpeakerMembership } from '../membership/membership.ts'
 import type { NodeCache } from '../membership/node-cache.ts'
 import type { SilentLinkDetector } from '../membership/silent-link.ts'
 import type { SpeakerList } from '../membership/speaker-list.ts'
@@ -108,6 +108,22 @@ export class MembershipCoordinator implements SpeakerMembership {
 
   takeAffectedServices(): readonly string[] {
     return this.#options.health.checks.takeAffectedServices()
+  }
+
+  getDeparture(node: string): Departure | undefined {
+    return this.speakerList.outages.departures.get(node)
+  }
+
+  get hasPredecessor(): boolean {
+    return this.speakerList.session.gossip.predecessor !== null
+  }
+
+  get isUnplugged(): boolean {
+    return this.link.state === 'unplugged'
+  }
+
+  onReturned(listener: (atMs: number) => void): void {
+    this.speakerList.outages.onReturned = listener
   }
 
   async join(): Promise<void> {

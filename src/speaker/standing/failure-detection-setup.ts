@@ -82,7 +82,7 @@ export async function createFailureDetection(
 
 /**
  * Begins the failback hold-down if the node stays unplugged until its peers may have declared it dead. The node then does
- * not take its addresses back.
+ * not take its addresses back. The outage tracker finds out afterwards whether they have stood in for it.
  */
 function holdDownWhenUnplugged(
   { link, speakerList, failback }: FailureDetection,
@@ -96,7 +96,12 @@ function holdDownWhenUnplugged(
     // The hold-down must begin before the carrier returns, because the node then answers at once.
     if (state === 'unplugged') {
       const untilDeclaredDeadMs = getProcessPauseThresholdMs(options.config) + speakerList.graceMs
-      holdDownTimer = clock.after(untilDeclaredDeadMs, () => failback?.returnAfterOutage())
+      holdDownTimer = clock.after(untilDeclaredDeadMs, () => {
+        failback?.returnAfterOutage()
+        speakerList.outages.onUnplugged(speakerList.listLivePeers())
+      })
+    } else {
+      speakerList.outages.onPluggedIn()
     }
   })
 }

@@ -7,10 +7,12 @@
  * an address but has none of the interfaces for it.
  */
 import { isDeepStrictEqual } from 'node:util'
+import { AddressMove } from '../../findings/address-move.ts'
 import type { AddressClaim } from '../../l2/claimed-address-table.ts'
 import type { EventWrite } from '../../lib/kube-object.ts'
 import { endSentence } from '../../lib/sentences.ts'
 import { formatList, formatNamedList } from '../../model/message-format.ts'
+import { parseOrNull } from '../../model/schema.ts'
 import type { PlannedService } from '../announce-decision-observer.ts'
 import { buildNodeAssignedEvent, buildServiceEvent } from './service-events.ts'
 import { type L2StatusContent } from './service-status-kinds.ts'
@@ -42,6 +44,8 @@ export class L2AnnouncementReporter {
   readonly #restricted = new Set<string>()
   /** The last `announceFailed` message for each Service that no node can announce. */
   readonly #failureMessages = new Map<string, string>()
+  /** The move with which each announced Service came to this node, and whether an Event has reported it. */
+  readonly #moves = new Map<string, { readonly move: AddressMove; isReported: boolean }>()
 
   constructor(options: L2AnnouncementReporterOptions) {
     this.#options = options
@@ -62,11 +66,27 @@ export class L2AnnouncementReporter {
     }
 
     this.#services.delete(key)
+    this.#moves.delete(key)
     this.#options.setStatus(key, null)
 
     if (l2?.reason !== 'announceFailed') return
     this.#failureMessages.set(key, l2.message)
     if (l2.message !== lastFailure) this.#emitAnnounceFailed(key, uid, l2.message)
+  }
+
+  /** Stores a move for the Service's next ServiceL2Status and `nodeAssigned` Event. */
+  onMoved(key: string, move: AddressMove): void {
+    if (this.#services.has(key)) this.#moves.set(key, { move, isReported: false })
+  }
+
+  /** Keeps the move that an earlier process on this node has written, whose objects vanish with its Pod. */
+  adoptMove(key: string, lastMove: unknown): void {
+    const move = this.#services.has(key) && !this.#moves.has(key) && parseOrNull(AddressMove, lastMove)
+    if (move) this.#moves.set(key, { move, isReported: true })
+  }
+
+  getLastMove(key: string): AddressMove | undefined {
+    return this.#moves.get(key)?.move
   }
 
   /** Updates the statuses and Events after the node's interfaces have changed. */
@@ -81,7 +101,12 @@ export class L2AnnouncementReporter {
   onAnnouncementStart(key: string): void {
     const { node, event } = this.#options
     const announced = this.#services.get(key)
-    if (announced) event(buildNodeAssignedEvent(key, announced.uid, { node, protocol: 'layer2' }))
+    if (!announced) return
+
+    const last = this.#moves.get(key)
+    const move = last?.isReported ? undefined : last?.move
+    if (last) last.isReported = true
+    event(buildNodeAssignedEvent(key, announced.uid, { node, protocol: 'layer2', move }))
   }
 
   /** Records the addresses that this node should answer for, sets the status, and emits Events for what has changed. */

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Builds a speaker's Events about Services. */
-import { buildNodeAssignedAnnotations } from '../../findings/node-assigned-event.ts'
+import { describeMove } from '../../findings/address-move-text.ts'
+import { type Announcer, buildNodeAssignedAnnotations } from '../../findings/node-assigned-event.ts'
 import type { EventWrite } from '../../lib/kube-object.ts'
 
 type EventContent = Pick<EventWrite, 'type' | 'reason' | 'message' | 'annotations'>
@@ -13,14 +14,14 @@ export function buildServiceEvent(key: string, uid: string, content: EventConten
 
 /**
  * Builds MetalLB's `nodeAssigned` Event. This speaker emits it when an announcement starts, whereas MetalLB emits it on
- * every reconcile.
+ * every reconcile. The message of a move contains its time, so that no two moves are counted as one repeated Event.
  */
 export function buildNodeAssignedEvent(
   key: string,
   uid: string,
-  { node, protocol, detail = '' }: Readonly<{ node: string; protocol: 'layer2' | 'bgp'; detail?: string }>,
+  { node, protocol, move, detail = move ? `: ${describeMove(move)}` : '' }: Announcer & Readonly<{ detail?: string }>,
 ): EventWrite {
   const message = `announcing from node "${node}" with protocol "${protocol}"${detail}`
-  const annotations = buildNodeAssignedAnnotations({ node, protocol })
+  const annotations = buildNodeAssignedAnnotations({ node, protocol, move })
   return buildServiceEvent(key, uid, { type: 'Normal', reason: 'nodeAssigned', message, annotations })
 }

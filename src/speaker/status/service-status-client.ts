@@ -23,12 +23,14 @@ export type ServiceStatusClientOptions = Readonly<{
   node: string
   /** Returns the speaker's Pod, if known. It owns the status objects, so they are garbage-collected with it. */
   owner(): OwnerReference | null
+  /** Returns status fields that accompany each write. They are never compared, because the CRD may prune them. */
+  getExtraFields?: ((service: string) => object) | undefined
 }>
 
 /** Creates the API client for one kind of Service status object (ServiceL2Status or ServiceBGPStatus). */
 export function createServiceStatusClient<Content>(
   statusKind: ServiceStatusKind<Content>,
-  { api, namespace, node, owner }: ServiceStatusClientOptions,
+  { api, namespace, node, owner, getExtraFields }: ServiceStatusClientOptions,
 ): ServiceStatusClient<Content> {
   const { resource, generateName } = statusKind
   return {
@@ -46,7 +48,8 @@ export function createServiceStatusClient<Content>(
       return created.metadata?.name ?? ''
     },
     async write(service, name, content) {
-      const patch = { status: buildServiceStatusBody(statusKind, service, { node, content }) }
+      const status = buildServiceStatusBody(statusKind, service, { node, content })
+      const patch = { status: { ...status, ...getExtraFields?.(service) } }
       return checkObjectExists(patchObject(api, resource, { namespace, name, subresource: 'status', patch }))
     },
     async delete(name) {

@@ -76,6 +76,8 @@ export class ServiceStatusReconciler<Answer> {
   readonly #desired = new Map<string, Answer>()
   /** Known status objects by Service key. */
   readonly #known = new Map<string, readonly ServiceStatusObject<Answer>[]>()
+  /** Services whose existing object must be replaced by a new one. */
+  readonly #toRecreate = new Set<string>()
   readonly #queue: WorkQueue
   /** Services for which the objects of other nodes still have to be listed, with the earliest monotonic time for it. */
   readonly #pendingLookups = new Map<string, number>()
@@ -131,6 +133,7 @@ export class ServiceStatusReconciler<Answer> {
     if (content === null) {
       // Most Services on most nodes have neither a desired status nor an object, so there is nothing to do.
       const wasDesired = this.#desired.delete(service)
+      this.#toRecreate.delete(service)
       if (!wasDesired && !this.#known.has(service)) return
 
       // The objects of other nodes are not watched, so what is known about them would become stale.
@@ -145,6 +148,17 @@ export class ServiceStatusReconciler<Answer> {
       this.#desired.set(service, this.#interner.intern(content))
     }
 
+    if (this.#isStarted) this.#queue.add(service)
+  }
+
+  /**
+   * Replaces the object that this node may have for a Service, as if the announcement had just begun. Such an object is
+   * left from before another node announced the Service.
+   */
+  recreate(service: string): void {
+    if (!this.#desired.has(service)) return
+
+    this.#toRecreate.add(service)
     if (this.#isStarted) this.#queue.add(service)
   }
 
@@ -268,7 +282,9 @@ export class ServiceStatusReconciler<Answer> {
   #getNextAction(service: string): ServiceStatusAction<Answer> | undefined {
     const { statusKind, node } = this.#options
     const known = this.#known.get(service) ?? []
-    return diffServiceStatus(this.#desired.get(service) ?? null, { statusKind, node, known })[0]
+    const mustDeleteFirst = this.#toRecreate.has(service) && this.has(service)
+    const content = mustDeleteFirst ? null : this.#desired.get(service)
+    return diffServiceStatus(content ?? null, { statusKind, node, known })[0]
   }
 
   async #applyAction(service: string, action: ServiceStatusAction<Answer>): Promise<void> {
@@ -276,6 +292,8 @@ export class ServiceStatusReconciler<Answer> {
 
     switch (action.type) {
       case 'create': {
+        // The watch may report the new object before the response does, and it must not be deleted then.
+        this.#toRecreate.delete(service)
         const name = await api.create(service)
         this.#upsert(service, { name, node, status: null })
         this.#options.onBegin(service)

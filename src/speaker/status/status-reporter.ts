@@ -22,6 +22,7 @@ import { filterExcludedLinks, type InterfaceNamePattern, supportsArp, supportsNd
 import type { Clock } from '../../lib/clock.ts'
 import type { EventWrite, ObjectSource } from '../../lib/kube-object.ts'
 import type { Log } from '../../lib/log.ts'
+import { getNestedField } from '../../lib/unstructured.ts'
 import { getNames } from '../../model/message-format.ts'
 import type { LinkMonitor } from '../../net/links.ts'
 import type { AnnounceDecisionObserver } from '../announce-decision-observer.ts'
@@ -42,7 +43,7 @@ import { DeferredStatusUpdates } from './deferred-updates.ts'
 import { L2AnnouncementReporter, type L2AnnouncementReporterOptions } from './l2-announcement-reporter.ts'
 import { NotAnnouncedReporter } from './not-announced-reporter.ts'
 import { createServiceStatusClient } from './service-status-client.ts'
-import { STATUS_OBJECT_NODE_LABEL } from './service-status-diff.ts'
+import { parseL2OrBgpStatusObject, STATUS_OBJECT_NODE_LABEL } from './service-status-diff.ts'
 import {
   BGP_STATUS_KIND,
   type BgpStatusContent,
@@ -139,8 +140,11 @@ export class SpeakerStatusReporter {
       this.#createWriter(withRateLimit(api, rateLimit)),
     )
 
-    this.#l2Statuses = this.#createServiceStatusReconciler(L2_STATUS_KIND, (service) =>
-      this.#l2Announcements.onAnnouncementStart(service),
+    this.#l2Statuses = this.#createServiceStatusReconciler(
+      L2_STATUS_KIND,
+      (service) => this.#l2Announcements.onAnnouncementStart(service),
+      // The empty object tells readers that the Service has not moved, and that the CRD has the field.
+      (service) => ({ lastMove: this.#l2Announcements.getLastMove(service) ?? {} }),
     )
     this.#bgpStatuses = this.#createServiceStatusReconciler(BGP_STATUS_KIND, (service) =>
       this.#bgpAnnouncements.onAnnouncementStart(service),
@@ -190,6 +194,10 @@ export class SpeakerStatusReporter {
         for (const event of events) {
           const isHandled = reconcilers.some((reconciler) => reconciler.onEvent(event))
           if (!isHandled) this.state.onEvent(event)
+
+          const lastMove = getNestedField(event.object, 'status', 'lastMove')
+          const parsed = lastMove ? parseL2OrBgpStatusObject(L2_STATUS_KIND, event.object) : null
+          if (parsed) this.#l2Announcements.adoptMove(parsed.service, lastMove)
         }
       },
       onProblems: () => {},
@@ -280,6 +288,7 @@ export class SpeakerStatusReporter {
   #createServiceStatusReconciler<Content>(
     statusKind: ServiceStatusKind<Content>,
     onBegin: (service: string) => void,
+    getExtraFields?: (service: string) => object,
   ): ServiceStatusReconciler<Content> {
     const { api, namespace, node, clock, log } = this.#options
     return new ServiceStatusReconciler({
@@ -288,7 +297,7 @@ export class SpeakerStatusReporter {
       clock,
       log,
       statusKind,
-      api: createServiceStatusClient(statusKind, { api, namespace, node, owner: () => this.#owner }),
+      api: createServiceStatusClient(statusKind, { api, namespace, node, owner: () => this.#owner, getExtraFields }),
       onBegin,
     })
   }
@@ -352,6 +361,10 @@ export class SpeakerStatusReporter {
         this.#l2Announcements.onServicePlanned(planned)
         this.#bgpAnnouncements.onServicePlanned(planned)
         this.#notAnnounced.onServicePlanned(planned.key)
+      },
+      onMoved: (key, move) => {
+        this.#l2Announcements.onMoved(key, move)
+        this.#l2Statuses.recreate(key)
       },
       onMembersChanged: () => this.#sampler.updateMode(),
       onLocalNode: (localNode) => this.state.setNode(localNode),

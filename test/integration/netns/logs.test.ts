@@ -119,6 +119,7 @@ test('the documented plain `kubectl logs` command shows the allocation, announce
     'IPReleased',
     'serviceAnnounced',
     'serviceAnnounced',
+    'serviceMoved',
     'serviceWithdrawn',
     'serviceWithdrawn',
   ]

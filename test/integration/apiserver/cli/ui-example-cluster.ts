@@ -178,20 +178,22 @@ function putService({ cluster: { api }, clock }: FakeCommandContext, service: Ex
   }
 }
 
-/** Writes the one Event that results if a node begins to announce a Service at each of these ages, oldest first. */
+/** Writes the Events of the failovers to a node that happened at these ages. */
 function putMove(
   { cluster: { api }, clock }: FakeCommandContext,
   { key, node, agesS }: Readonly<{ key: string; node: string; agesS: readonly number[] }>,
 ): void {
   const [namespace = '', name = ''] = key.split('/')
-  const times = agesS.map((ageS) => formatApiTime(clock.wallMs() - ageS * 1000))
-  const annotations = buildNodeAssignedAnnotations({ node, protocol: 'layer2' })
-  api.put(resources.EVENTS, {
-    metadata: { namespace, name: `${name}.${node}`, annotations },
-    involvedObject: { kind: 'Service', namespace, name },
-    reason: 'nodeAssigned',
-    count: times.length,
-    firstTimestamp: times[0],
-    lastTimestamp: times.at(-1),
-  })
+  const from = node === 'node-3' ? 'node-1' : 'node-3'
+
+  for (const ageS of agesS) {
+    const time = formatApiTime(clock.wallMs() - ageS * 1000)
+    const move = { time, from, cause: 'speakerLost', message: `${from} stopped responding`, gapMilliseconds: 480 }
+    const annotations = buildNodeAssignedAnnotations({ node, protocol: 'layer2', move })
+    api.put(resources.EVENTS, {
+      metadata: { namespace, name: `${name}.${ageS}`, annotations },
+      involvedObject: { kind: 'Service', namespace, name },
+      reason: 'nodeAssigned',
+    })
+  }
 }

@@ -110,15 +110,16 @@ async function recordAnnouncement(client: ApiClient, { name, node, peers }: Anno
   const made: Manifest = { ...object, metadata: { ...object.metadata, labels } }
   await client.create(made)
   const status = { node, serviceName: name, serviceNamespace: 'default' }
-  await client.patchStatus(made, isBgp ? { ...status, peers } : status)
+  await client.patchStatus(made, isBgp ? { ...status, peers } : { ...status, lastMove: {} })
   const at = new Date().toISOString().replace(/\.\d+/, '')
+  const move = isBgp ? undefined : { time: at, from: 'worker-4', cause: 'drained', message: 'worker-4 is drained' }
   await client.create({
     apiVersion: 'v1',
     kind: 'Event',
     metadata: {
       name: `${name}.${node}`,
       namespace: 'default',
-      annotations: buildNodeAssignedAnnotations({ node, protocol: isBgp ? 'bgp' : 'layer2' }),
+      annotations: buildNodeAssignedAnnotations({ node, protocol: isBgp ? 'bgp' : 'layer2', move }),
     },
     involvedObject: { apiVersion: 'v1', kind: 'Service', namespace: 'default', name },
     type: 'Normal',

@@ -124,14 +124,6 @@ test('the UI shows a balanced Service on all its nodes', async (t) => {
   assert.equal(await page.locator('#map svg').last().locator('path.on').count(), 3)
 })
 
-test('the UI lists the first and the last move of a repeated Event', async (t) => {
-  const page = await openPage(t, { services: 7, hash: '#service/dns/pihole' })
-  assert.deepEqual(
-    await page.locator('.moves li > span').allInnerTexts(),
-    ['node-1', 'node-3', 'node-1'].map((node) => `dns/pihole → ${node} (Layer 2)`),
-  )
-})
-
 test('the UI draws a large pool as one bar for each family, and folds most of its used addresses', async (t) => {
   const page = await openPage(t, { services: 500 })
   const pool = page.locator('#pool-list article', { hasText: 'tenants' })

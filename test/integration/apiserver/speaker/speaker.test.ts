@@ -146,7 +146,7 @@ test('the speaker replies to ARP for a Service address, writes a ServiceL2Status
   await waitForArpReplies('192.0.2.1', true)
   const { metadata, status } = await waitForL2Status('web')
   assert.match(metadata.name, /^l2-/)
-  assert.deepEqual(status, { node: NODE, serviceName: 'web', serviceNamespace: 'default' })
+  assert.deepEqual(status, { node: NODE, serviceName: 'web', serviceNamespace: 'default', lastMove: {} })
   assert.deepEqual(metadata.labels, {
     'metallb.io/node': NODE,
     'metallb.io/service-name': 'web',
