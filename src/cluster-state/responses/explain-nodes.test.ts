@@ -14,7 +14,7 @@ import {
 } from '../../../test/framework/builders/model/kube-objects.ts'
 import type { ClusterFacts } from '../../diagnostics/cluster-facts.ts'
 import { CRD_OUTDATED_CONDITION } from '../../lib/kube-object.ts'
-import { parseConfigurationState } from '../../model/configuration-state.ts'
+import { parseConfigurationState, STOPPED_CONDITION } from '../../model/configuration-state.ts'
 import type { SpeakerMetadata } from '../../plan/members/node-meta.ts'
 import { explain } from './explain.ts'
 
@@ -23,6 +23,7 @@ const ANSWERS = 'should answer ARP and NDP requests, and that is confirmed'
 const SENDS = 'should send 192.0.2.1/32 to tor, and that is confirmed'
 const FAILS: Partial<SpeakerMetadata> = { healthChecks: new Map([['8080/', 'failing']]) }
 const PASSES: Partial<SpeakerMetadata> = { healthChecks: new Map([['8080/', 'passing']]) }
+const EXCLUDED = { 'node.kubernetes.io/exclude-from-external-load-balancers': '' }
 const NOT_READY = { lastResort: { isNotReady: true, hasExcludeLabel: false } }
 
 /** node-1 wins the hash. `first` and `second` are what the speakers of the two nodes have published. */
@@ -32,6 +33,8 @@ type Case = Readonly<{
   first?: Partial<SpeakerMetadata>
   second?: Partial<SpeakerMetadata>
   cluster?: Partial<ClusterFacts>
+  /** The labels of node-2. */
+  labels?: Readonly<Record<string, string>>
   announcing: readonly string[]
   expected: readonly string[]
 }>
@@ -104,7 +107,7 @@ const CASES: readonly Case[] = [
     protocol: 'layer2',
     announcing: ['node-2'],
     expected: [
-      'node-1: would normally announce the address, but node-2 does. What its speaker has published may be stale. Check that speaker.',
+      'node-1: would normally announce the address, but node-2 does. The state that the speaker on node-1 has published may be stale. Check that speaker.',
       `node-2: ${ANSWERS}`,
     ],
   },
@@ -136,11 +139,52 @@ const CASES: readonly Case[] = [
       'how the speakers rank the nodes is not known, because no speaker has published its state on node-2',
     ],
   },
+  {
+    name: 'the announcement of a labelled node, if no standing says whether the speakers ignore the label',
+    protocol: 'layer2',
+    cluster: { standings: new Map() },
+    labels: EXCLUDED,
+    announcing: ['node-2'],
+    expected: ['node-1: is eligible, and its rank is not known', `node-2: ${ANSWERS}`],
+  },
+  {
+    name: 'the routes of a labelled node, if no standing says whether the speakers ignore the label',
+    protocol: 'bgp',
+    cluster: { standings: new Map() },
+    labels: EXCLUDED,
+    announcing: NODES,
+    expected: [`node-1: ${SENDS}`, 'node-2: reports that it sends routes'],
+  },
+  {
+    name: "no rank beside MetalLB's speaker, even if an earlier speaker has left a standing",
+    protocol: 'layer2',
+    cluster: { speakers: new Map([['node-1', {}], ['node-2', { isUpstream: true }]]), states: [] },
+    announcing: ['node-2'],
+    expected: [
+      'node-1: is eligible, and its rank is not known',
+      `node-2: ${ANSWERS}`,
+      "how the speakers rank the nodes is not known, because MetalLB's speakers publish no state",
+    ],
+  },
+  {
+    name: 'a speaker that has stopped, although its Pod is still listed as running',
+    protocol: 'layer2',
+    cluster: { states: [buildState(STOPPED_CONDITION.type, '')] },
+    announcing: ['node-2'],
+    expected: ['node-1: has stopped its speaker, so node-2 announces the address instead', `node-2: ${ANSWERS}`],
+  },
+  {
+    name: 'no routes for a node without a speaker',
+    protocol: 'bgp',
+    cluster: { speakers: new Map([['node-2', {}]]) },
+    announcing: ['node-2'],
+    expected: ['node-1: has no running speaker', `node-2: ${SENDS}`],
+  },
 ]
 
-for (const { name, protocol, first, second, cluster, announcing, expected } of CASES) {
+for (const { name, protocol, first, second, cluster, labels, announcing, expected } of CASES) {
   test(`metallb explain service gives ${name}`, async () => {
-    const controller = await startController(buildObjects(protocol))
+    const controller = await startController(buildObjects(protocol, labels))
     const standings = { 'node-1': buildStanding(first), 'node-2': buildStanding(second) }
     const announcers = new Map([['shop/web', announcing.map((node) => ({ node, protocol }))]])
     const sources = {
@@ -157,7 +201,7 @@ for (const { name, protocol, first, second, cluster, announcing, expected } of C
   })
 }
 
-function buildObjects(protocol: Case['protocol']) {
+function buildObjects(protocol: Case['protocol'], labels: Case['labels']) {
   const spec = { type: 'LoadBalancer', ports: [{ port: 80 }] }
   const annotations = { 'metallb.io/healthCheckNodePort': '8080' }
   const bgp = [buildBgpAdvertisement('lan', {}), buildPeerObject('tor')]
@@ -165,7 +209,8 @@ function buildObjects(protocol: Case['protocol']) {
   return [
     buildPoolObject('lan', ['192.0.2.1/32']),
     ...(protocol === 'bgp' ? bgp : [buildL2Advertisement('lan', {})]),
-    ...NODES.map((node) => buildNodeObject(node)),
+    buildNodeObject('node-1'),
+    buildNodeObject('node-2', labels),
     buildCoreObject('Service', 'web', { spec }, { namespace: 'shop', annotations }),
   ]
 }

@@ -1,4 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
+import { buildStandingField } from '../../../test/framework/builders/diagnostics/standings.ts'
+import { STOPPED_CONDITION } from '../../model/configuration-state.ts'
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import {
@@ -77,6 +79,27 @@ test('listPlannedRoutes omits a node that is being deleted while other nodes rem
     ['iris2'],
   )
 })
+
+for (const { name, conditions, expected } of [
+  { name: 'omits a node that has published that it is drained', conditions: [], expected: ['iris2'] },
+  { name: 'keeps a drained node if the other speaker has stopped', conditions: [STOPPED_CONDITION], expected: ['iris1'] },
+]) {
+  test(`listPlannedRoutes ${name}`, async () => {
+    const buildState = (node: string, status: object) => ({
+      ...buildCoreObject('ConfigurationState', `speaker-${node}`, { status }, { namespace: 'metallb-system' }),
+      apiVersion: 'metallb.io/v1beta1',
+    })
+    const drained = buildState('iris1', buildStandingField({ drained: true }))
+    const other = buildState('iris2', { ...buildStandingField(), conditions })
+
+    const routes = await planRoutes(...ROUTED, drained, other, buildPeerObject('tor'), buildService('web'))
+
+    assert.deepEqual(
+      routes.map((route) => getNestedString(route, 'node')),
+      expected,
+    )
+  })
+}
 
 test('listPlannedRoutes returns nothing without peers, without addresses, or for non-LoadBalancer Services', async () => {
   assert.deepEqual(await planRoutes(...ROUTED, buildService('web')), [])
