@@ -17,7 +17,7 @@ export type PublishedClusterState = ClusterState &
 export type PublishedSpeakers = Readonly<{
   standings: SpeakerStandings
   /** The nodes with a running speaker. If it is null or absent, every reachable node is assumed to have one. */
-  speakers?: Pick<ReadonlySet<string>, 'has'> | null
+  speakers?: ReadonlyMap<string, Readonly<{ isUpstream?: true }>> | null
   /** The nodes whose speaker has stopped or does not answer, although its Pod may still be listed as running. */
   dead?: ReadonlySet<string>
 }>
@@ -37,18 +37,23 @@ export function buildPublishedClusterState(
   const reachable = [...model.nodes.values()].flatMap(({ name, isUnreachable }) => (isUnreachable ? [] : name))
   const live = reachable.filter((node) => (speakers?.has(node) ?? true) && !dead?.has(node))
 
+  const isUpstream = (node: string) => speakers?.get(node)?.isUpstream === true
+
   // All speakers have the same flags, except during a rollout.
   const [flags] = [...live, ...model.nodes.keys()].flatMap((node) => standings.get(node) ?? [])
   const common = {
     model,
     ignoreExcludeLabel: flags?.ignoreExcludeLabel ?? null,
-    unranked: live.filter((node) => !standings.has(node)).toSorted(),
+    unranked: live.filter((node) => isUpstream(node) || !standings.has(node)).toSorted(),
   }
 
   const hasNoMemberlist = flags?.metadata === null
   if (hasNoMemberlist) return { ...common, ...buildStaticMemberView(model, { ...flags, node: '' }) }
 
   const index = new LiveMemberMetadataIndex()
-  for (const name of live) index.set({ name, metadata: standings.get(name)?.metadata ?? UNRESTRICTED })
+  for (const name of live) {
+    const metadata = isUpstream(name) ? null : (standings.get(name)?.metadata ?? UNRESTRICTED)
+    index.set({ name, metadata })
+  }
   return { ...common, ...index.buildView(new HealthCheckAggregator()) }
 }

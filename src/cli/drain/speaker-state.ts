@@ -9,7 +9,7 @@ import { type L2BgpStatusObject, reportsAnnouncement } from '../../cluster-state
 import { findUnresponsiveSpeakers } from '../../diagnostics/speaker-liveness.ts'
 import type { FixedSeverityCode } from '../../findings/catalogue.ts'
 import { hasFinding } from '../../findings/speaker-findings.ts'
-import { hasKubeErrorCode } from '../../kube/api.ts'
+import { KubeError } from '../../kube/api.ts'
 import {
   CONFIGURATION_STATES,
   type ConfigurationStateObject,
@@ -82,7 +82,7 @@ export async function readFindingByNode(
   return new Map(states.map((state) => [state.node, hasFinding(state, code)]))
 }
 
-/** Returns the nodes whose speaker is known to be dead, or none if the user may not list them. Throws KubeError. */
+/** Returns the nodes whose speaker is known to be dead, or none if the objects cannot be listed. */
 export async function listDeadSpeakers(cluster: Cluster): Promise<ReadonlySet<string>> {
   const namespace = await cluster.findMetallbNamespace()
   try {
@@ -96,7 +96,7 @@ export async function listDeadSpeakers(cluster: Cluster): Promise<ReadonlySet<st
     }))
     return findUnresponsiveSpeakers(rows, states.map(parseConfigurationState))
   } catch (thrown) {
-    if (hasKubeErrorCode(thrown, 'forbidden')) return new Set()
+    if (thrown instanceof KubeError) return new Set()
     throw thrown
   }
 }

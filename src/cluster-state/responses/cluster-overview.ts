@@ -180,11 +180,14 @@ function buildNodeRows(
     const isDrained = isNodeDrained(node, { onCordon: standings.get(name)?.drainOnCordon ?? false })
     const drainReason = drain ?? (isDrained ? 'cordoned' : null)
 
+    // Without a standing, only an announcement shows that the speaker runs with --ignore-exclude-lb.
+    const mayIgnoreLabel = !standings.has(name) && announcements.length > 0
+
     return {
       name,
       ready: !isUnreachable,
       speaker: speakers?.has(name) ?? null,
-      excluded: isNodeExcluded(node, clusterState.ignoreExcludeLabel),
+      excluded: isNodeExcluded(node, clusterState.ignoreExcludeLabel) && !mayIgnoreLabel,
       ...(lastResort && showsLastResort && { lastResort }),
       leaving,
       drained: drainReason,

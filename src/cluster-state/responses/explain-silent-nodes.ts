@@ -23,10 +23,13 @@ export type SilentNode = Readonly<{ node: string; observation: string; isConfirm
 export function findSilentNodes({ status, cluster }: ExplainContext): ReadonlyMap<string, SilentNode> {
   const liveNodes = new Set(status.nodes.filter(hasRunningSpeaker).map(({ name }) => name))
   const liveStates = (cluster.states ?? []).filter(({ node }) => liveNodes.has(node))
+  const stoppedNodes = new Set(cluster.states?.flatMap(({ node, hasStopped }) => (hasStopped ? node : [])))
   const silentNodes = new Map<string, SilentNode>()
 
   for (const { name: node, ready, unresponsive, maintenance } of status.nodes) {
-    if (unresponsive) {
+    if (unresponsive && stoppedNodes.has(node)) {
+      silentNodes.set(node, { node, observation: 'has stopped its speaker', isConfirmed: true })
+    } else if (unresponsive) {
       const reports = liveStates.filter((state) =>
         parseSpeakerFinding(state, 'speakerUnreachable')?.peerNodes?.includes(node),
       )

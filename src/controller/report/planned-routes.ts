@@ -44,6 +44,8 @@ function* listServiceRoutes(service: Service, clusterState: ClusterState): Gener
   const endpoints = [{ nodeName: null, canServe: true, addresses: 1 }]
 
   for (const node of model.nodes.values()) {
+    if (!clusterState.speakers.has(node.name)) continue
+
     const plan = planBgp(served, endpoints, { clusterState, node: node.name })
     if (!plan.announce) continue
     for (const route of plan.routes) yield { service: service.key, node: node.name, ...toRouteJson(route, node, model) }
