@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { test } from 'node:test'
-import { quoteShellArgument } from '../diagnostics/suggested-object-edit.ts'
+import { quoteShellArgument } from '../lib/shell-argument.ts'
 import { createFinding, type Finding } from '../findings/finding.ts'
 import { renderTerminalFindings, toTerminalFinding, wrapShellCommand } from './render-findings.ts'
 

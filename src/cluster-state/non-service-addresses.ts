@@ -4,7 +4,7 @@
  * `doctor`.
  */
 
-import { quoteShellArgument } from '../diagnostics/suggested-object-edit.ts'
+import { quoteShellArgument } from '../lib/shell-argument.ts'
 import type { Remediation } from '../findings/finding.ts'
 import { isAutomaticRequest, parseAllocationRequest } from '../ipam/allocation-request.ts'
 import {

@@ -7,7 +7,7 @@
 
 import type { CoreV1Event } from '@kubernetes/client-node'
 import { SPEAKER_POD_LABEL_SELECTORS } from '../daemon/speaker-pods.ts'
-import { quoteShellArgument } from '../diagnostics/suggested-object-edit.ts'
+import { quoteShellArgument } from '../lib/shell-argument.ts'
 import { formatRemediation, type Remediation } from '../findings/finding.ts'
 import type { KubeApi } from '../kube/api.ts'
 import { type ApiResource, EVENTS, PODS } from '../kube/api-resources.ts'

@@ -13,7 +13,8 @@ import { LabelIndex } from '../model/label-index.ts'
 import { getNames } from '../model/message-format.ts'
 import { CONTROL_PLANE_LABELS, EXCLUDE_FROM_LB_LABEL } from '../model/node/node.ts'
 import type { L2AdvertisementSpec, LabelSelector } from '../model/resources.generated.ts'
-import { applyObjectEdit, quoteShellArgument } from './suggested-object-edit.ts'
+import { applyObjectEdit } from './suggested-object-edit.ts'
+import { quoteShellArgument } from '../lib/shell-argument.ts'
 import { buildTypoPatch } from './typo-corrections.ts'
 
 /** Converts configuration problems to findings with fix commands. */

@@ -4,6 +4,7 @@
  * as a kubectl command, so every printed command has been tested.
  */
 import type { KubeObject } from '../lib/kube-object.ts'
+import { quoteShellArgument } from '../lib/shell-argument.ts'
 import { isRecord, type UnstructuredObject } from '../lib/unstructured.ts'
 
 /**
@@ -68,11 +69,6 @@ export function formatKubectlCommand(edit: ObjectEdit): string {
 function getOnlyField(patch: UnstructuredObject, field: string): UnstructuredObject | null {
   const value = patch[field]
   return Object.keys(patch).length === 1 && isRecord(value) ? value : null
-}
-
-/** Quotes an argument for a POSIX shell if it contains special characters. */
-export function quoteShellArgument(word: string): string {
-  return /^[\w./:,=@-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`
 }
 
 /** Formats a Kubernetes object as YAML. Its values are JSON, so that no string is parsed as another type. */

@@ -3,7 +3,7 @@
  * Verifies that neither metallb-ts nor MetalLB runs in the cluster. All namespaces count, because they share the CRDs.
  */
 import type { V1DaemonSet, V1Deployment, V1Pod } from '@kubernetes/client-node'
-import { quoteShellArgument } from '../../diagnostics/suggested-object-edit.ts'
+import { quoteShellArgument } from '../../lib/shell-argument.ts'
 import type { KubeApi } from '../../kube/api.ts'
 import { type ApiResource, DAEMON_SETS, DEPLOYMENTS, PODS } from '../../kube/api-resources.ts'
 import { listObjects } from '../../kube/objects.ts'

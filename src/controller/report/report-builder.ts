@@ -3,7 +3,7 @@
 
 import * as v from 'valibot'
 import { type ControllerReport, hashBackendSpec, MAX_LIST_ITEMS } from '../../cluster-state/controller-report.ts'
-import { prioritizeForPodCheck } from '../../cluster-state/service-backend-checks.ts'
+import { prioritizeForPodCheck } from '../../cluster-state/pod-check-order.ts'
 import type { StatusSources } from '../../cluster-state/status-sources.ts'
 import { extractStrictArpSettings } from '../../findings/kube-proxy-strict-arp.ts'
 import { findPodToDiagnose, type PodSummary, type ServiceBackends } from '../../findings/service-backends.ts'

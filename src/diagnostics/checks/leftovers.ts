@@ -10,7 +10,7 @@ import { parseInterfaceAddresses, parseReportedNetworks } from '../../model/node
 import { ServiceSpecFields } from '../../model/object-schemas.ts'
 import { parseIp } from '../../net/ip.ts'
 import { isIpInCidrPrefix, parseCidr } from '../../net/prefix.ts'
-import { quoteShellArgument } from '../suggested-object-edit.ts'
+import { quoteShellArgument } from '../../lib/shell-argument.ts'
 import type { ClusterSnapshot } from './check.ts'
 import { listLiveSpeakerStates } from './speaker-reports.ts'
 

@@ -2,7 +2,7 @@
 /** Formats the plan of a revert, the state in which it stopped, and its leftovers. */
 
 import type { ConnectionOptions } from '../../../cli/cluster/cluster.ts'
-import { quoteShellArgument } from '../../../diagnostics/suggested-object-edit.ts'
+import { quoteShellArgument } from '../../../lib/shell-argument.ts'
 import { formatList, formatNamedList } from '../../../model/message-format.ts'
 import type { NodeBaseline } from './checkpoint.ts'
 import type { Leftover } from './leftovers.ts'

@@ -1,53 +1,23 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Implements the checks that `metallb status` runs on Service specs and on the Pods behind the Services. */
 
-import { addPodDiagnosis, describeRefusedPorts } from '../diagnostics/backend-checks.ts'
-import { MAX_MISSPELLED_ANNOTATIONS } from '../diagnostics/fix-candidates.ts'
-import { describeSourceRestrictions, findUnrestrictedAddresses } from '../diagnostics/source-restrictions.ts'
-import type { ServiceStatusRow } from '../diagnostics/status-response.ts'
-import type { Finding } from '../findings/finding.ts'
-import type { ServiceBackends } from '../findings/service-backends.ts'
-import type { KubeObject } from '../lib/kube-object.ts'
-import { checkForeignAnnotations } from '../model/service/foreign-address-annotations.ts'
-import type { Service } from '../model/service/service.ts'
-import { describeIneffectiveRequest, findUnknownAnnotations } from '../model/service/service-annotations.ts'
-import type { Ip } from '../net/ip.ts'
-import type { ClusterView } from './cluster-view.ts'
-import type { CachedService } from './service-cache.ts'
-
-/** Returns whether the Service has both an address and a Pod selector, so that clients can reach Pods through it. */
-export function hasAddressAndPodSelector({ service, current }: CachedService): boolean {
-  return current.ips.length > 0 && Object.keys(service.podSelector).length > 0
-}
-
-/**
- * Returns the Services whose Pods the diagnostics can check, in priority order: the Service named by `focus`, then
- * unannounced Services, then the most recently changed.
- */
-export function prioritizeForPodCheck(
-  { services }: Pick<ClusterView, 'services'>,
-  focus: string | undefined,
-): readonly KubeObject[] {
-  const rank = ({ service, current }: CachedService) => {
-    if (service.key === focus) return 2
-    return current.announced?.status === 'False' ? 1 : 0
-  }
-
-  return [...services.values()]
-    .filter(hasAddressAndPodSelector)
-    .toSorted((a, b) => rank(b) - rank(a) || getResourceVersion(b) - getResourceVersion(a))
-    .map(({ object }) => object)
-}
+import { addPodDiagnosis, describeRefusedPorts } from '../../diagnostics/backend-checks.ts'
+import { MAX_MISSPELLED_ANNOTATIONS } from '../../diagnostics/fix-candidates.ts'
+import { describeSourceRestrictions, findUnrestrictedAddresses } from '../../diagnostics/source-restrictions.ts'
+import type { ServiceStatusRow } from '../../diagnostics/status-response.ts'
+import type { Finding } from '../../findings/finding.ts'
+import type { ServiceBackends } from '../../findings/service-backends.ts'
+import { checkForeignAnnotations } from '../../model/service/foreign-address-annotations.ts'
+import type { Service } from '../../model/service/service.ts'
+import { describeIneffectiveRequest, findUnknownAnnotations } from '../../model/service/service-annotations.ts'
+import type { Ip } from '../../net/ip.ts'
+import type { ClusterView } from '../cluster-view.ts'
 
 /** Returns the keys of the Services with externalTrafficPolicy Local. */
 export function listLocalServices({ services }: ClusterView): ReadonlySet<string> {
   return new Set(
     [...services.values()].flatMap(({ service }) => (service.externalTrafficPolicy === 'Local' ? service.key : [])),
   )
-}
-
-function getResourceVersion({ object }: CachedService): number {
-  return Number(object.metadata.resourceVersion) || 0
 }
 
 /**
