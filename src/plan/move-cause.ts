@@ -54,8 +54,9 @@ export function findPreviousOwner({ node, cached, clusterState, previousState, l
   const owner = lost ? elect(previousState) : node
   if (owner !== node) return owner
 
-  // The previous state holds neither the old endpoints nor the old health checks. Either these have demoted the node
-  // that outranked this one, or this node has returned and displaces the runner-up.
+  // The previous state holds neither the old endpoints nor the old health checks. Repeating the election can
+  // therefore name this node. If it had lost only by the hash, the node that outranked it was the owner. Otherwise this
+  // node has returned, and the runner-up was the owner.
   if (lost && !lost.code) return lost.outrankedBy
   return elect({ ...clusterState, speakers: clusterState.speakers.difference(new Set([node])) })
 }

@@ -253,9 +253,9 @@ function lacksPreferredProtocol(node: string, input: EligibilityInput): boolean 
 }
 
 /**
- * Returns 0 for a node without a boot delay, and otherwise a little more than 1. The excess adds less than 1 to the
- * penalty, and lets the node whose delay ends first win. Otherwise an address could move to a node that booted later,
- * and back when the first delay ends.
+ * Returns 0 for a node without a boot delay, and otherwise 1 plus a small tie-breaker. The tie-breaker prefers the node
+ * whose delay ends first. It adds less than 1 to the penalty, so it never outweighs another rule. Without it, an address
+ * could move to a node that booted later, and back when the first delay ends.
  */
 function getBootDelayFactor(node: string, { clusterState: { bootDelays } }: CommonInput): number {
   const position = bootDelays?.get(node)

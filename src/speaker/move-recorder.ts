@@ -26,7 +26,10 @@ import { computeShutdownHandoverMs } from './standing/drain.ts'
 
 /** A node that was cut off has claimed the addresses of its peers too. It needs this time to give them back. */
 const RETURN_SETTLE_MS = 2000
-/** A node ends these states itself, and answers before its peers learn of it. Its link has worked throughout. */
+/**
+ * The reasons for a lost election after which a failback has no gap. The node's link has kept working, and it answers
+ * ARP/NDP before its peers release the address.
+ */
 const ORDERLY_RETURNS = new Set<LostElection['code']>(['drained', 'failbackPending', 'bootDelay', 'healthCheckFailing'])
 
 type MoveRecorderOptions = Readonly<{
@@ -64,7 +67,9 @@ export class MoveRecorder {
   /** Notes a Service's Layer 2 plan, after the responder has received it. */
   onPlanned(cached: CachedService, plan: L2Plan, clusterState: ClusterState): void {
     const { node, clock, membership } = this.#options
-    // The peers know nothing of these plans, and may be unplugged too. `onReturned` tells whether they have stood in.
+
+    // Plans made without a carrier are ignored, because the peers may have lost theirs too. `onReturned` reports later
+    // whether they took over.
     if (membership?.isUnplugged) return
 
     const { key, ingress, externalTrafficPolicy } = cached.service
@@ -78,7 +83,7 @@ export class MoveRecorder {
       if (before?.isWon) return
       this.#elections.set(key, { ip, isWon: true })
 
-      // In its first pass, a speaker takes addresses from its peers, unless they still count on its predecessor.
+      // In its first pass, a speaker takes addresses from its peers, unless they consider its predecessor alive.
       const hasJoined = !this.#previousState && membership?.hasPredecessor === false
       if (!before && !hasJoined) return
 

@@ -10,7 +10,7 @@ import type { ServiceStatusRow } from '../status-response.ts'
 import { type CheckOutcome, type ClusterSnapshot, type DoctorCheck, explainLayer2Unused } from './check.ts'
 import { createSpeakerCheck, listLiveSpeakerStates } from './speaker-reports.ts'
 
-const ADVICE = 'Select only those nodes with spec.nodeSelectors of the L2Advertisement.'
+const ADVICE = 'Set spec.nodeSelectors of the L2Advertisement so that it selects only the nodes in that network.'
 
 const SPEAKER_CHECK = createSpeakerCheck({
   group: 'configuration',

@@ -56,7 +56,7 @@ export class OutageTracker {
     const { session, detector, reannouncer, eventLog, clock } = this.#options
     if (!session.isLeaving) this.onDeclaredDead(detector.isCutOff)
 
-    // A peer that this node had lost in turn may have been the one with the outage.
+    // If this node had also declared the peer dead, the outage may have been the peer's.
     const isFromPushPull = from === ''
     const mayBeMutual = isFromPushPull || this.#dead.has(from) || clock.monotonicMs() - this.#healedMs < STALE_GOSSIP_MS
     if (detector.isCutOff || !mayBeMutual) this.onReturned(clock.monotonicMs())
@@ -93,8 +93,8 @@ export class OutageTracker {
 
   /**
    * Finds out whether the peers have kept working while this node was unplugged. A loss of carrier changes a speaker's
-   * metadata, and so raises its incarnation. That outdates the `dead` message about this node, but it also reveals the
-   * peers that have lost their carrier too.
+   * metadata, and so raises its incarnation. This node therefore has no `dead` message to refute. However, a peer whose
+   * incarnation is unchanged must have kept its carrier.
    */
   onPluggedIn(): void {
     const { session, detector, clock } = this.#options

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Tests that speakers of the released and of the current version elect the same nodes, as they must during a rolling
- * upgrade or rollback. If a change to the election fails this test, add it to `ELECTION_FEATURES` in
+ * upgrade or rollback. If a change to the election fails this test, guard it with `doAllHave` in
  * src/plan/members/member-view.ts, so that it applies only once all speakers have it.
  */
 import '../../framework/netns/enter-sandbox.ts'
