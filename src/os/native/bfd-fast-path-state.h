@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/* State shared by bfd-fast-path.c, which runs on the JavaScript thread, and bfd-fast-path-thread.c. */
+/*
+ * State shared by bfd-fast-path.c, which runs on the JavaScript thread, and bfd-fast-path-thread.c. Each of these files
+ * calls only those after it: bfd-fast-path.c, bfd-fast-path-thread.c, bfd-echo.c, bfd-socket.c, bfd-fast-path-state.c.
+ */
 #ifndef METALLB_BFD_FAST_PATH_STATE_H
 #define METALLB_BFD_FAST_PATH_STATE_H
 
@@ -12,6 +15,7 @@
 #define BFD_WAKE UINT64_MAX
 #define BFD_TIMER (UINT64_MAX - 1)
 #define BFD_NEVER UINT64_MAX
+#define SECOND_NS 1000000000ull
 
 /*
  * Limits on reported packets that JavaScript has not processed yet. Each session has one quota for packets with our

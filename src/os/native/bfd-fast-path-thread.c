@@ -15,23 +15,10 @@
 #define BATCH 64 /* packets per socket before the next socket is served */
 #define DRAIN_LIMIT 4096 /* exceeds a receive buffer, but keeps a flood from blocking the thread */
 #define MILLISECOND_NS 1000000ull
-#define SECOND_NS 1000000000ull
 #define RETRY_NS (10 * MILLISECOND_NS)
 
 static uint64_t min_u64(uint64_t a, uint64_t b) {
   return a < b ? a : b;
-}
-
-uint64_t bfd_now_ns(void) {
-  struct timespec now;
-  clock_gettime(CLOCK_BOOTTIME, &now); /* includes suspend */
-  return (uint64_t)now.tv_sec * SECOND_NS + (uint64_t)now.tv_nsec;
-}
-
-void bfd_restart_timer(struct bfd_detect_timer *detect, uint64_t now_ns) {
-  detect->gap_ns = now_ns - detect->last_rx_ns;
-  detect->last_rx_ns = now_ns;
-  detect->expires_at_ns = detect->detect_ns ? now_ns + detect->detect_ns : BFD_NEVER;
 }
 
 /*

@@ -16,18 +16,6 @@
 #include "bfd-fast-path-state.h"
 #include "thread.h"
 
-struct bfd_socket *bfd_find_socket(const struct bfd_fast_path *fast_path, int32_t id) {
-  struct bfd_socket *socket = fast_path->sockets;
-  while (socket && socket->id != id) socket = socket->next;
-  return socket;
-}
-
-struct bfd_session *bfd_find_session(const struct bfd_fast_path *fast_path, int32_t id) {
-  struct bfd_session *session = fast_path->sessions;
-  while (session && session->id != id) session = session->next;
-  return session;
-}
-
 static void make_lock(pthread_mutex_t *lock) {
   pthread_mutexattr_t attributes;
   pthread_mutexattr_init(&attributes);
