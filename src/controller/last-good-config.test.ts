@@ -2,6 +2,7 @@
 /** Tests a controller that starts while the configuration is invalid. */
 
 import assert from 'node:assert/strict'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { test } from 'node:test'
 import {
   buildCoreObject,
@@ -68,7 +69,7 @@ test('Controller with invalid pools waits for the last known good configuration 
   const { api, controller, saved, getState, resolveLoad } = createFixture(LAN, OVERLAPPING, buildService('web'))
   runInBackground('starting', controller.start())
   const leading = controller.startLeading()
-  await new Promise((resolve) => setTimeout(resolve, 20))
+  await sleep(20)
   assert.deepEqual([controller.isLeader, getState('web'), saved.length], [false, 'undecided', 0])
   resolveLoad(serializeLastGood(LAN))
   await leading

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Tests several controller replicas against one API server, with leader handovers, pauses, crashes and late writes. */
 import assert from 'node:assert/strict'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { test } from 'node:test'
 import {
   buildService,
@@ -46,7 +47,7 @@ test('Controller writes nothing after a leader handover if all Services are up t
   const [writes, events] = [api.statusWrites.length, api.eventWrites.length]
   await two.lead()
   await two.controller.idle()
-  await new Promise((resolve) => setTimeout(resolve, 20))
+  await sleep(20)
   assert.deepEqual(readAssignments(api), before)
   assert.deepEqual([api.statusWrites.length, api.eventWrites.length], [writes, events])
 })

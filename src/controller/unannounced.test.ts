@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Tests that the condition, event, log line and metric of an unannounced Service agree. */
 import assert from 'node:assert/strict'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { after, test } from 'node:test'
 import {
   buildL2Advertisement,
@@ -104,7 +105,7 @@ const getAnnouncedCondition = (api: MemoryApiServer) => {
 
 async function until(predicate: () => boolean | Promise<boolean>): Promise<void> {
   for (let attempt = 0; attempt < 10_000 && !(await predicate()); attempt++) {
-    await new Promise((resolve) => setTimeout(resolve, 2))
+    await sleep(2)
   }
   assert.ok(await predicate())
 }
@@ -136,7 +137,7 @@ test('Controller records one notAnnounced event per transition, and the next lea
   await controller.stop()
 
   const next = await startLeader(api)
-  await new Promise((resolve) => setTimeout(resolve, 100))
+  await sleep(100)
   await next.controller.idle()
   assert.equal(events().length, 2)
   await next.controller.stop()

@@ -449,8 +449,7 @@ export function canShareWithRetainedService(
 
 /**
  * Returns the `backendKey` of a Service's retention record: `SELECTOR[;different][;implicit][;namespaces=A,B]`. The
- * limits that --compatibility puts on sharing are part of this field. A version of the controller that does not know
- * these limits finds no Service with an equal `backendKey`, and therefore lets no Service share the address.
+ * limits that --compatibility puts on sharing are part of this field.
  */
 export function formatRecordedBackends({
   backendKey,

@@ -325,7 +325,7 @@ async function waitUntil(description: string, condition: () => boolean): Promise
   const endMs = performance.now() + 60_000
   while (!condition()) {
     assert.ok(performance.now() < endMs, `timed out after 60 s waiting until ${description}`)
-    await new Promise((resolve) => setTimeout(resolve, 20))
+    await sleep(20)
   }
 }
 

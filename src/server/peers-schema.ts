@@ -6,15 +6,11 @@
  */
 import * as v from 'valibot'
 import { asRecord } from '../lib/unstructured.ts'
-import { Flag, listOf, orElse, parsedBy, type Schema } from '../model/schema.ts'
+import { Flag, lenientObject, listOf, orElse, parsedBy, type Schema } from '../model/schema.ts'
 
 /** Returns a schema that reads anything but an object as `{}`. `schema` must accept every object. */
 function orEmpty<T>(schema: Schema<T>) {
   return parsedBy((value) => v.parse(schema, asRecord(value)))
-}
-
-function lenientObject<Entries extends v.ObjectEntries>(entries: Entries) {
-  return orEmpty(v.object(entries))
 }
 
 function objectOrNull<Entries extends v.ObjectEntries>(entries: Entries) {

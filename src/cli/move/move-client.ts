@@ -71,7 +71,6 @@ export class MoveClient {
     { moveId, isDryRun }: Readonly<{ moveId: string; isDryRun: boolean }>,
   ): Promise<AddressReservationObject> {
     const { namespace } = this
-    // An outdated CRD would otherwise drop spec.moveId silently, and the move would run without ever being confirmed.
     const query = { fieldValidation: 'Strict', ...(isDryRun && { dryRun: 'All' }) }
 
     if (request.existing) {

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import { truncateUtf8 } from '../../lib/truncate-utf8.ts'
 import type { BgpStopReason } from '../../bgp/fsm.ts'
 import type { BgpSessionStatus } from '../../bgp/session-status.ts'
 import type { Peer } from '../../model/peer/peer.ts'
@@ -29,7 +30,7 @@ export function chooseSessionStopReason(
  * communication.
  */
 export function createDrainStopReason(message: string): BgpStopReason {
-  return { kind: 'drain', text: truncateMessage(`metallb: ${message}`) }
+  return { kind: 'drain', text: truncateUtf8(`metallb: ${message}`, MAX_SHUTDOWN_MESSAGE_BYTES) }
 }
 
 /**
@@ -38,10 +39,4 @@ export function createDrainStopReason(message: string): BgpStopReason {
  */
 function mayKeepRoutes({ received }: Pick<BgpSessionStatus, 'received'>): boolean {
   return received === null || received.capabilities.some(({ type }) => type === 'gracefulRestart')
-}
-
-/** Truncates the text to the shutdown communication limit at a UTF-8 character boundary. */
-function truncateMessage(text: string): string {
-  const { read } = new TextEncoder().encodeInto(text, new Uint8Array(MAX_SHUTDOWN_MESSAGE_BYTES))
-  return text.slice(0, read)
 }

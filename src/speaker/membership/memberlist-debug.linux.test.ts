@@ -6,7 +6,6 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { promisify } from 'node:util'
-import * as fc from 'fast-check'
 import { OperationalError } from '../../lib/errors.ts'
 import { createLog } from '../../lib/log.ts'
 import { MetricRegistry } from '../../lib/metric-registry.ts'
@@ -62,9 +61,8 @@ LEADERS
 `
 const DISABLED_NOTICE = 'The memberlist is disabled: all nodes are assumed to run a speaker.\n\n'
 const MEMBER_HEADER = '  NAME    ADDRESS    STATE  INCARNATION  BFD  SPEAKER\n'
-const EMPTY_TABLES = 'MEMBERS\n  none\n\nLEADERS\n  none\n\n'
 
-const CASES: readonly Readonly<{ name: string; response: unknown; expected: string }>[] = [
+const CASES: readonly Readonly<{ name: string; response: MembersResponse; expected: string }>[] = [
   { name: 'a response with a memberlist', response: RESPONSE, expected: PRINTED },
   {
     name: 'a response without a memberlist, listing the Nodes',
@@ -79,18 +77,6 @@ const CASES: readonly Readonly<{ name: string; response: unknown; expected: stri
     },
     expected: `${DISABLED_NOTICE}MEMBERS\n${MEMBER_HEADER}  node-1  192.0.2.1  -\n  node-2             -\n\nLEADERS\n  none\n\n`,
   },
-  {
-    name: 'a response with fields of the wrong type',
-    response: { memberlistEnabled: true, members: 'x', leaders: 3 },
-    expected: EMPTY_TABLES,
-  },
-  { name: 'a null response', response: null, expected: DISABLED_NOTICE + EMPTY_TABLES },
-  {
-    name: 'a response with malformed rows',
-    response: { memberlistEnabled: true, members: [7], leaders: [null, { ip: 'x' }] },
-    expected:
-      'MEMBERS\n  NAME  ADDRESS  STATE  INCARNATION  BFD  SPEAKER\n\n\nLEADERS\n  ADDRESS  SERVICE  LEADER\n                    <none>\n  x                 <none>\n\n',
-  },
 ]
 for (const { name, response, expected } of CASES) {
   test(`the memberlist debug output renders its tables for ${name}`, () =>
@@ -100,28 +86,12 @@ for (const { name, response, expected } of CASES) {
 test('formatMemberTables replaces terminal escape sequences in member names', () => {
   const text = formatMemberTables({
     memberlistEnabled: true,
+    settings: null,
     members: [buildMember('\u001b[2Jnode', '192.0.2.1')],
     leaders: [],
   })
   assert.ok(text.includes('\u{fffd}[2Jnode'))
   assert.ok(!text.includes('\u001b'))
-})
-
-test('formatMemberTables renders both memberlist debug tables without failing, whatever JSON it receives', async () => {
-  const list = fc.array(fc.oneof(fc.jsonValue(), fc.record({ name: fc.string(), ip: fc.string(), port: fc.double() })))
-  const response = fc.record({
-    memberlistEnabled: fc.jsonValue(),
-    settings: fc.jsonValue(),
-    members: list,
-    leaders: list,
-  })
-  await fc.assert(
-    fc.property(fc.oneof(response, fc.jsonValue()), (value) => {
-      const text = formatMemberTables(value)
-      assert.match(text, /^MEMBERS$/m)
-      assert.match(text, /^LEADERS$/m)
-    }),
-  )
 })
 
 const scratch = mkdtempSync(join(tmpdir(), 'metallb-members-'))

@@ -3,47 +3,42 @@
  * Implements `speaker --memberlist-debug`, which prints the members and address leaders known to the speaker on this
  * machine.
  */
-import * as v from 'valibot'
 import { OperationalError } from '../../lib/errors.ts'
 import { writeTerminalSafeOutput } from '../../lib/terminal-escape.ts'
 import { createTableFormatter, type TableRow } from '../../lib/text-table.ts'
-import { isRecord, tryParseJson } from '../../lib/unstructured.ts'
-import { boundedList, Flag, lenientObject, orElse, parsedBy, RawText } from '../../model/schema.ts'
+import { tryParseJson } from '../../lib/unstructured.ts'
 import { compareIp, parseIp } from '../../net/ip.ts'
 import { queryLocalDaemon } from '../../server/admin-socket-client.ts'
 
 /** Node names and addresses are ASCII, so the speaker needs no library for display widths. */
 const { formatTableSection } = createTableFormatter((text) => text.length)
 
-const Member = lenientObject({
-  name: RawText,
-  address: RawText,
-  port: orElse(v.number(), 0),
-  state: RawText,
-  incarnation: orElse(v.number(), 0),
+export type MemberRow = Readonly<{
+  name: string
+  address: string
+  port: number
+  state: string
+  incarnation: number
   /** `metallb-ts` and its version, or `memberlist` for another implementation, such as MetalLB's speaker. */
-  speaker: RawText,
+  speaker: string
   /** State of the local BFD session with the member (`up`, `down` or `off`), or '' if no session is expected. */
-  bfd: RawText,
-})
-export type MemberRow = Readonly<v.InferOutput<typeof Member>>
+  bfd: string
+}>
 
 /** The Layer 2 leader of one Service address. `leader` is null if no node announces the address. */
-const AddressLeader = lenientObject({ ip: RawText, service: RawText, leader: v.optional(v.nullable(RawText), null) })
-export type AddressLeaderRow = Readonly<v.InferOutput<typeof AddressLeader>>
+export type AddressLeaderRow = Readonly<{ ip: string; service: string; leader: string | null }>
 
-/** Response of the speaker's `members` admin API endpoint. Parsing never fails, because each field has a fallback. */
-const MembersSchema = lenientObject({
+/** Response of the speaker's `members` admin API endpoint. */
+export type MembersResponse = Readonly<{
   /** Whether the memberlist is enabled. If it is not, `members` lists the Nodes with state `-`. */
-  memberlistEnabled: Flag,
+  memberlistEnabled: boolean
   /** The memberlist settings formatted for display, or null if the memberlist is disabled. */
-  settings: parsedBy((value) => (isRecord(value) ? value : null)),
-  members: boundedList(Member, Infinity),
+  settings: Readonly<Record<string, unknown>> | null
+  members: readonly MemberRow[]
   /** The members that take part in elections as seen from this node. Speakers that are still starting are excluded. */
-  announcing: v.exactOptional(boundedList(RawText, Infinity)),
-  leaders: boundedList(AddressLeader, Infinity),
-})
-export type MembersResponse = Readonly<v.InferOutput<typeof MembersSchema>>
+  announcing?: readonly string[]
+  leaders: readonly AddressLeaderRow[]
+}>
 
 /**
  * Queries the local speaker and prints its members and address leaders. Throws OperationalError `noDaemon` if no
@@ -58,7 +53,8 @@ export async function printMembers(
     throw new OperationalError({ code: 'refused' }, 'the response of the speaker is not valid JSON')
   }
 
-  write(formatMemberTables(response))
+  // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- the speaker in this container is the same program
+  write(formatMemberTables(response as MembersResponse))
 }
 
 /** Writes text to stdout, and exits without an error if the reader closes the pipe early (`| head`). */
@@ -67,10 +63,8 @@ function writeToStdout(text: string): void {
   writeTerminalSafeOutput(text)
 }
 
-/** Formats a `members` response as tables. Fields that a speaker of another version does not send are left empty. */
-export function formatMemberTables(json: unknown): string {
-  const response = v.parse(MembersSchema, json)
-
+/** Formats a `members` response as tables. */
+export function formatMemberTables(response: MembersResponse): string {
   const members = response.members.map(formatMemberRow).toSorted(compareByName)
   const leaders = response.leaders
     .toSorted(compareByAddress)

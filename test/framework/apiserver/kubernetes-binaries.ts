@@ -5,8 +5,6 @@ import { once } from 'node:events'
 import { join } from 'node:path'
 import { OperationalError } from '../../../src/lib/errors.ts'
 
-export type KubernetesBuildError = OperationalError<{ code: 'notBuilt' }>
-
 const BUILD_SCRIPT = join(import.meta.dirname, '../../../tools/third-party/build-kubernetes')
 
 /**

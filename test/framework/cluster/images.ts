@@ -11,8 +11,6 @@ import { getHostArchitecture, IMAGE_NAMES } from '../../../tools/build/images.ts
 import { computeDigest, createReproducibleTar } from '../../../tools/release/oci-layout.ts'
 import { run } from '../netns/run-command.ts'
 
-export type ImageNotBuiltError = OperationalError<{ code: 'notBuilt' }>
-
 export const PAUSE_IMAGE = 'localhost/metallb-lab/pause:1'
 export const WEB_IMAGE = 'localhost/metallb-lab/web:1'
 export const DOWNLOAD_IMAGE = 'localhost/metallb-lab/download:1'

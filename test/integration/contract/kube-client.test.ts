@@ -4,6 +4,7 @@
  * demand.
  */
 import assert from 'node:assert/strict'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
@@ -422,7 +423,7 @@ test('Kubernetes client times out an idle stream but not a slow reader', async (
   const stream = api.stream({ ...GET, timeoutMs: 100 })
   const first = await stream[Symbol.asyncIterator]().next()
   assert.equal(String(first.value), 'one')
-  await new Promise((resolve) => setTimeout(resolve, 250))
+  await sleep(250)
   const error = await captureError(collect(stream))
   assert.equal(error.kind.code, 'timeout')
 })

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Tests how the informer copes with API server failures, through the real Kubernetes client. */
 import assert from 'node:assert/strict'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { test } from 'node:test'
 import { SERVICES } from '../../../src/kube/api-resources.ts'
 import { createKubeClient } from '../../../src/kube/client.ts'
@@ -300,7 +301,7 @@ const CASES: readonly Readonly<{ name: string; run: (fixture: InformerFixture) =
       await fixture.startSource()
       const bookmark = { type: 'BOOKMARK', object: { kind: 'Service', metadata: { resourceVersion: '4711' } } }
       fixture.server.write(`${JSON.stringify(bookmark)}\n`)
-      await new Promise((resolve) => setTimeout(resolve, 50))
+      await sleep(50)
       fixture.server.endWatches({ cut: true })
       await fixture.waitUntil('the watch resumes', () => fixture.server.requests.includes('watch 4711'))
       assert.deepEqual(fixture.recorder.drainEvents(), [])
@@ -575,7 +576,7 @@ const CASES: readonly Readonly<{ name: string; run: (fixture: InformerFixture) =
       await starting
       await source.refresh()
       const before = fixture.server.requests.length
-      await new Promise((resolve) => setTimeout(resolve, 50))
+      await sleep(50)
       assert(fixture.server.requests.length <= before + 1, 'at most one request was in flight')
       assert.deepEqual(fixture.recorder.batches, [])
     },

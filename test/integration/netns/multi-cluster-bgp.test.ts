@@ -4,6 +4,7 @@
  */
 import '../../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { test } from 'node:test'
 import { FLEET_ADDRESS_ANNOTATION, FLEET_ROUTE_RANK_ANNOTATION } from '../../../src/model/fleet/fleet-annotations.ts'
 import type { LoggedProcess } from '../../framework/netns/logged-process.ts'
@@ -164,7 +165,7 @@ test('every router fails over to the other cluster when BFD detects the loss of 
 
   const command = ['env', 'TZ=UTC', 'ip', '-o', '-ts', 'monitor', 'route']
   const monitors = ROUTERS.map(({ name }) => fixture.start(name, `monitor-${name}`, command))
-  await new Promise((resolve) => setTimeout(resolve, 500))
+  await sleep(500)
   await Promise.all(ROUTERS.map(({ name }) => setRealTimePriority(name)))
 
   const lost = NODES.flatMap(({ host, cluster }, index) =>

@@ -5,6 +5,7 @@
  */
 import '../../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { after, test } from 'node:test'
 import { L2Responder } from '../../../src/l2/responder.ts'
 import { systemClock as clock } from '../../../src/lib/clock.ts'
@@ -97,7 +98,7 @@ for (const ip of ['10.0.31.100', 'fd00:31::100']) {
     }
     responder.set('default/web', [{ ip, interfaces: ['bond0.31'] }])
     await waitForCondition('the switch knows the first port', () => hasLearned('port1.31'))
-    await new Promise((resolve) => setTimeout(resolve, ANNOUNCEMENTS_MS))
+    await sleep(ANNOUNCEMENTS_MS)
     await runOnNode('ip link set bond0 type bond active_slave eth2')
     await waitForCondition('the switch knows the second port', () => hasLearned('port2.31'))
   })
@@ -113,7 +114,7 @@ test('the router learns another MAC address when the passive slave of a balance-
     for n in 1 2; do ip link set eth$n down; ip link set eth$n master bond1; done
     ip link set bond1 up; ip link set bond1 type bond active_slave eth1`)
   responder.set('default/web', [{ ip, interfaces: ['bond1'] }])
-  await new Promise((resolve) => setTimeout(resolve, ANNOUNCEMENTS_MS))
+  await sleep(ANNOUNCEMENTS_MS)
 
   // The bond gives its slaves to the neighbors in turn. Preset the router's cache, so that the turn does not matter.
   await runOnLan(`ip neighbor replace ${ip} lladdr ${getMac('eth2')} dev switch nud stale`)
