@@ -13,7 +13,7 @@ import type { SkipReason } from './skip-reason.ts'
 
 /** Every rule of the ranking is a cause. docs/reference/events.md describes them all. */
 export const MOVE_CAUSES = [
-  'speakerLost',
+  'speakerDied',
   'speakerStopped',
   'failback',
   'notSelected',

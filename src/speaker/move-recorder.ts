@@ -183,7 +183,7 @@ export class MoveRecorder {
 
   #explainDeparture(node: string) {
     return this.#options.membership?.getDeparture(node)?.isDead
-      ? ({ code: 'speakerLost', phrase: `${node} stopped responding` } as const)
+      ? ({ code: 'speakerDied', phrase: `${node} stopped responding` } as const)
       : ({ code: 'speakerStopped', phrase: `the speaker on ${node} was stopped` } as const)
   }
 
@@ -194,7 +194,7 @@ export class MoveRecorder {
     if (!membership || wasDeclaredDead || previousState.legacySpeakers?.has(from)) return undefined
 
     const silentMs = atMs - (membership.getDeparture(from)?.lastHeardMs ?? Number.NaN)
-    if (cause === 'speakerLost' && silentMs > 0) return Math.round(silentMs)
+    if (cause === 'speakerDied' && silentMs > 0) return Math.round(silentMs)
     if (lost?.wasUnannounced) return undefined
 
     const isOrderlyFailback = cause === 'failback' && (!lost || ORDERLY_RETURNS.has(lost.code))

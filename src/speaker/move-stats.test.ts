@@ -11,7 +11,7 @@ test('MoveStats counts every move, observes only the known gaps, and adds no ser
   const readSamples = async () => (await metrics.render()).match(/^metallb_.*move.*/gm) ?? []
   const initial = await readSamples()
 
-  for (const gapMs of [500, 4750, undefined]) stats.count('layer2', 'speakerLost', gapMs)
+  for (const gapMs of [500, 4750, undefined]) stats.count('layer2', 'speakerDied', gapMs)
 
   const samples = await readSamples()
   assert.equal(samples.length, initial.length)
@@ -20,6 +20,6 @@ test('MoveStats counts every move, observes only the known gaps, and adds no ser
     'metallb_layer2_move_gap_seconds_bucket{le="0.5"} 1',
     'metallb_layer2_move_gap_seconds_bucket{le="5"} 2',
     'metallb_layer2_move_gap_seconds_sum 5.25',
-    'metallb_speaker_moves_total{protocol="layer2",cause="speakerLost"} 3',
+    'metallb_speaker_moves_total{protocol="layer2",cause="speakerDied"} 3',
   ])
 })

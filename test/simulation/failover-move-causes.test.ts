@@ -98,7 +98,7 @@ for (const { name, nodes, settings, fault } of [
     const { moves, unansweredMs } = await observed.change(() => cluster[fault](owner))
     assert.notEqual(moves.length, 0)
     for (const { cause, gapMilliseconds = Number.NaN } of moves) {
-      assert.equal(cause, 'speakerLost')
+      assert.equal(cause, 'speakerDied')
       assert.ok(
         Math.abs(gapMilliseconds - unansweredMs) <= MAX_GAP_ERROR_MS,
         `${gapMilliseconds} ms, ${unansweredMs} ms`,
@@ -192,7 +192,7 @@ for (const { name, begin, end } of [
     test(`${name} of ${outageMs} ms is recorded as a lost speaker, and its end as a failback`, async () => {
       const { cluster, observed, owner } = await start(3)
 
-      assert.match(summarize(await observed.change(() => begin(cluster, owner), outageMs)), /^speakerLost \d/)
+      assert.match(summarize(await observed.change(() => begin(cluster, owner), outageMs)), /^speakerDied \d/)
       assert.equal(summarize(await observed.change(() => end(cluster, owner))), 'failback unknown')
     })
   }
@@ -248,7 +248,7 @@ test('a cluster with a partial BFD mesh records the true previous nodes, and onl
 
   assert.ok(moves.some(({ gapMilliseconds }) => gapMilliseconds === undefined))
   for (const { to, cause, gapMilliseconds } of moves) {
-    assert.deepEqual([cause, gapMilliseconds !== undefined], ['speakerLost', monitors.some(({ name }) => name === to)])
+    assert.deepEqual([cause, gapMilliseconds !== undefined], ['speakerDied', monitors.some(({ name }) => name === to)])
   }
 })
 
@@ -270,6 +270,6 @@ test('BGP routes are counted once by cause, whether their node withdraws them or
     const lines = (await metrics.render()).match(/(?<=^metallb_speaker_moves_total\{protocol="bgp",).* [1-9]\d*$/gm)
     series.push(...(lines ?? []).map((line) => `${name} ${line}`))
   }
-  assert.deepEqual(series, ['node1 cause="speakerLost"} 8', 'node1 cause="drained"} 8'])
+  assert.deepEqual(series, ['node1 cause="speakerDied"} 8', 'node1 cause="drained"} 8'])
   assert.equal(cluster.countLogEvents('routesWithdrawn'), 8)
 })

@@ -2859,7 +2859,7 @@ spec:
                   if no other node announced it before.
                 properties:
                   cause:
-                    description: Why the Service moved, as a code such as speakerLost,
+                    description: Why the Service moved, as a code such as speakerDied,
                       drained or failback.
                     type: string
                   from:

@@ -212,7 +212,7 @@ function putMove(
 
   for (const ageS of agesS) {
     const time = formatApiTime(clock.wallMs() - ageS * 1000)
-    const move = { time, from, cause: 'speakerLost', message: `${from} stopped responding`, gapMilliseconds: 480 }
+    const move = { time, from, cause: 'speakerDied', message: `${from} stopped responding`, gapMilliseconds: 480 }
     const annotations = buildNodeAssignedAnnotations({ node, protocol: 'layer2', move })
     api.put(resources.EVENTS, {
       metadata: { namespace, name: `${name}.${ageS}`, annotations },

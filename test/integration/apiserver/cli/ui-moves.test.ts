@@ -18,7 +18,7 @@ import { createExampleCluster } from './ui-example-cluster.ts'
 
 const DIRECTORY = join(import.meta.dirname, '../../../../build/test/page')
 const SERVICE = 'storage/minio'
-const FAILOVER = { from: 'node-1', cause: 'speakerLost', message: 'node-1 stopped responding', gapMilliseconds: 480 }
+const FAILOVER = { from: 'node-1', cause: 'speakerDied', message: 'node-1 stopped responding', gapMilliseconds: 480 }
 const FAILBACK = { from: 'node-2', cause: 'failback', message: 'node-1 has returned', gapMilliseconds: 0 }
 let browser: Browser
 
@@ -76,7 +76,7 @@ test('the UI lists every move of an address that fails over repeatedly, with its
 
   const round = [
     `${SERVICE} → node-1 because node-1 has returned (failback); there was no gap`,
-    `${SERVICE} → node-2 because node-1 stopped responding (speakerLost); nobody announced it for 0.48 s`,
+    `${SERVICE} → node-2 because node-1 stopped responding (speakerDied); nobody announced it for 0.48 s`,
   ]
   assert.deepEqual(await page.locator('.moves li > span').allInnerTexts(), [...round, ...round, ...round])
 })

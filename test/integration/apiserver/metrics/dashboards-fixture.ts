@@ -114,7 +114,7 @@ export async function startDashboardFixture(): Promise<DashboardFixture> {
   const lost = NODE_NAMES.find((node) => node === owner?.metric['node']) ?? 'node-1'
   await fixture.speaker(lost).kill()
   const unannouncedExpr = 'sum(metallb_services_unannounced) == 1'
-  await waitForExpr('sum(metallb_speaker_moves_total{protocol="layer2",cause="speakerLost"}) > 0')
+  await waitForExpr('sum(metallb_speaker_moves_total{protocol="layer2",cause="speakerDied"}) > 0')
   const endS = await waitForExpr(`sum(metallb_bgp_session_up) == 4 and ${unannouncedExpr} and ${allAnnouncedExpr}`)
   return { fixture, prometheus, startS, endS, failedNode: lost }
 }

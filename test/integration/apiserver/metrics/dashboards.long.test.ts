@@ -109,7 +109,7 @@ test("the dashboard's table of unhealthy Services shows the condition and the re
 
 test("the dashboard's panel of moves names the cause of the failover", async () => {
   const series = (await queryTableRows(OVERVIEW, 'Moves by cause')).map(([labels]) => labels)
-  assert.ok(series.includes('speakerLost layer2'), series.join())
+  assert.ok(series.includes('speakerDied layer2'), series.join())
 })
 
 test("the dashboard's layer 2 table shows the node that took over each address, and when", async () => {

@@ -91,7 +91,7 @@ test('a deleted speaker Pod and its replacement are recorded without a gap', asy
 
 test('a power loss is recorded with the time for which the ARP requests went unanswered', async (t) => {
   await fixture.waitForBfdMesh()
-  await assertMove(t, 'node-2', 'speakerLost', () => {
+  await assertMove(t, 'node-2', 'speakerDied', () => {
     runIp('-n', 'node-1', 'link', 'set', 'eth0', 'down')
     return fixture.getSpeaker('node-1').kill()
   })

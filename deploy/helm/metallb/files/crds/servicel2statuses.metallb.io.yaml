@@ -63,7 +63,7 @@ spec:
                   type: object
                   properties:
                     cause:
-                      description: Why the Service moved, as a code such as speakerLost, drained or failback.
+                      description: Why the Service moved, as a code such as speakerDied, drained or failback.
                       type: string
                     from:
                       description: Name of the node that announced the Service before.
