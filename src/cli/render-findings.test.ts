@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { test } from 'node:test'
-import { quoteShellArgument } from '../lib/shell-argument.ts'
 import { createFinding, type Finding } from '../findings/finding.ts'
+import { quoteShellArgument } from '../lib/shell-argument.ts'
 import { renderTerminalFindings, toTerminalFinding, wrapShellCommand } from './render-findings.ts'
 
 const RANGES = Array.from({ length: 9 }, (_, at) => `192.168.${at}.240-192.168.${at}.250`)

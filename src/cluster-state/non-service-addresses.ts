@@ -4,7 +4,6 @@
  * `doctor`.
  */
 
-import { quoteShellArgument } from '../lib/shell-argument.ts'
 import type { Remediation } from '../findings/finding.ts'
 import { isAutomaticRequest, parseAllocationRequest } from '../ipam/allocation-request.ts'
 import {
@@ -14,6 +13,7 @@ import {
   listInfrastructureAddresses,
 } from '../ipam/infrastructure-addresses.ts'
 import type { KubeObject } from '../lib/kube-object.ts'
+import { quoteShellArgument } from '../lib/shell-argument.ts'
 import { findClusterNetworks, type InfrastructureAddresses } from '../lint/pool-overlaps.ts'
 import type { ConfigModel } from '../model/config/config-model.ts'
 import type { Service } from '../model/service/service.ts'

@@ -7,7 +7,6 @@
 
 import type { CoreV1Event } from '@kubernetes/client-node'
 import { SPEAKER_POD_LABEL_SELECTORS } from '../daemon/speaker-pods.ts'
-import { quoteShellArgument } from '../lib/shell-argument.ts'
 import { formatRemediation, type Remediation } from '../findings/finding.ts'
 import type { KubeApi } from '../kube/api.ts'
 import { type ApiResource, EVENTS, PODS } from '../kube/api-resources.ts'
@@ -17,6 +16,7 @@ import { OperationalError } from '../lib/errors.ts'
 import type { Json } from '../lib/kube-json.ts'
 import type { EventWrite } from '../lib/kube-object.ts'
 import type { Log } from '../lib/log.ts'
+import { quoteShellArgument } from '../lib/shell-argument.ts'
 import type { NotAnnouncedStatus } from '../plan/not-announced-reason.ts'
 
 /** Time for which the result is cached, because thousands of Services can become unannounced at once. */

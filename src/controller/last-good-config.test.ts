@@ -2,8 +2,8 @@
 /** Tests a controller that starts while the configuration is invalid. */
 
 import assert from 'node:assert/strict'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { test } from 'node:test'
+import { setTimeout as sleep } from 'node:timers/promises'
 import {
   buildCoreObject,
   buildNodeObject,

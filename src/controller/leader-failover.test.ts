@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Tests several controller replicas against one API server, with leader handovers, pauses, crashes and late writes. */
 import assert from 'node:assert/strict'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { test } from 'node:test'
+import { setTimeout as sleep } from 'node:timers/promises'
 import {
   buildService,
   createController,

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Tests that the condition, event, log line and metric of an unannounced Service agree. */
 import assert from 'node:assert/strict'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { after, test } from 'node:test'
+import { setTimeout as sleep } from 'node:timers/promises'
 import {
   buildL2Advertisement,
   buildNodeObject,

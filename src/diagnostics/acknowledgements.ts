@@ -3,8 +3,8 @@
 
 import { type Finding, getAffectedObjectNames } from '../findings/finding.ts'
 import { ACKNOWLEDGED_WARNINGS_ANNOTATION, type KubeObject } from '../lib/kube-object.ts'
-import { listAcknowledgedCodes } from '../model/config/acknowledgement-annotation.ts'
 import { quoteShellArgument } from '../lib/shell-argument.ts'
+import { listAcknowledgedCodes } from '../model/config/acknowledgement-annotation.ts'
 
 /** The part of a finding or of a configuration problem that decides whether it is acknowledged. */
 export type Warning = Pick<Finding, 'severity' | 'concerns' | 'pools'> & Readonly<{ code: string }>

@@ -4,6 +4,7 @@
 import { adoptFindingCode, type CauseReference, type Finding, formatObjectLabel } from '../findings/finding.ts'
 import { formatProblem, type Problem } from '../lib/config-problem.ts'
 import type { KubeObject } from '../lib/kube-object.ts'
+import { quoteShellArgument } from '../lib/shell-argument.ts'
 import { asRecord } from '../lib/unstructured.ts'
 import { type LintContext, listMetallbObjects, NOOP_PROBLEM_REPORTER } from '../lint/lint-context.ts'
 import { excludeInfrastructureAddresses } from '../lint/pool-overlaps.ts'
@@ -14,7 +15,6 @@ import { getNames } from '../model/message-format.ts'
 import { CONTROL_PLANE_LABELS, EXCLUDE_FROM_LB_LABEL } from '../model/node/node.ts'
 import type { L2AdvertisementSpec, LabelSelector } from '../model/resources.generated.ts'
 import { applyObjectEdit } from './suggested-object-edit.ts'
-import { quoteShellArgument } from '../lib/shell-argument.ts'
 import { buildTypoPatch } from './typo-corrections.ts'
 
 /** Converts configuration problems to findings with fix commands. */

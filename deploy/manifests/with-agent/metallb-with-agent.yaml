@@ -173,8 +173,9 @@ spec:
                   type: string
                 type: array
               backends:
-                description: The selector of a Service that shared the address with
-                  externalTrafficPolicy Local.
+                description: What a Service must match to share the address, as `SELECTOR[;different][;implicit][;namespaces=A,B]`.
+                  The selector is empty unless externalTrafficPolicy is Local. The
+                  options come from allow-different-backends and from --compatibility.
                 type: string
               boundServices:
                 description: The Services that got the address through this reservation.

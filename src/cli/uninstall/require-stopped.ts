@@ -3,12 +3,12 @@
  * Verifies that neither metallb-ts nor MetalLB runs in the cluster. All namespaces count, because they share the CRDs.
  */
 import type { V1DaemonSet, V1Deployment, V1Pod } from '@kubernetes/client-node'
-import { quoteShellArgument } from '../../lib/shell-argument.ts'
 import type { KubeApi } from '../../kube/api.ts'
 import { type ApiResource, DAEMON_SETS, DEPLOYMENTS, PODS } from '../../kube/api-resources.ts'
 import { listObjects } from '../../kube/objects.ts'
 import { OperationalError } from '../../lib/errors.ts'
 import type { AnyObject, Json } from '../../lib/kube-json.ts'
+import { quoteShellArgument } from '../../lib/shell-argument.ts'
 import { formatNamedList } from '../../model/message-format.ts'
 import { describeChartVip } from '../cluster/chart-vip.ts'
 import type { Cluster } from '../cluster/cluster.ts'

@@ -158,7 +158,13 @@ const CASES: readonly Case[] = [
   {
     name: "no rank beside MetalLB's speaker, even if an earlier speaker has left a standing",
     protocol: 'layer2',
-    cluster: { speakers: new Map([['node-1', {}], ['node-2', { isUpstream: true }]]), states: [] },
+    cluster: {
+      speakers: new Map([
+        ['node-1', {}],
+        ['node-2', { isUpstream: true }],
+      ]),
+      states: [],
+    },
     announcing: ['node-2'],
     expected: [
       'node-1: is eligible, and its rank is not known',

@@ -15,11 +15,11 @@ import { getAffectedObjectNames } from '../../findings/finding.ts'
 import { VERSION } from '../../lib/version.ts'
 import { loadConfig } from '../../model/config/load-config.ts'
 import { collectNonServiceAddresses } from '../non-service-addresses.ts'
-import { addBackendFindings, findIneffectiveSettings, listLocalServices } from './service-backend-checks.ts'
 import type { StatusSources } from '../status-sources.ts'
 import { findAddressConflicts } from './address-conflicts.ts'
 import { buildOverview, mayBgpStatusesBeSampled } from './cluster-overview.ts'
 import { DIAGNOSTICS_FEATURES } from './features.ts'
+import { addBackendFindings, findIneffectiveSettings, listLocalServices } from './service-backend-checks.ts'
 import { addRemediation, selectNotAnnouncedEntries } from './service-remediation.ts'
 
 export type StatusWithSymptoms = Pick<FullSnapshot, 'backends'> & Readonly<{ status: StatusResponse }>

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-import { buildStandingField } from '../../../test/framework/builders/diagnostics/standings.ts'
-import { STOPPED_CONDITION } from '../../model/configuration-state.ts'
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { buildStandingField } from '../../../test/framework/builders/diagnostics/standings.ts'
 import {
   buildBgpAdvertisement,
   buildCoreObject,
@@ -16,6 +16,7 @@ import { systemClock } from '../../lib/clock.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
 import { createLog } from '../../lib/log.ts'
 import { getNestedString } from '../../lib/unstructured.ts'
+import { STOPPED_CONDITION } from '../../model/configuration-state.ts'
 import { Controller } from '../controller.ts'
 import { listPlannedRoutes } from './planned-routes.ts'
 
@@ -80,15 +81,20 @@ test('listPlannedRoutes omits a node that is being deleted while other nodes rem
   )
 })
 
+function buildState(node: string, status: object): KubeObject {
+  const object = buildCoreObject('ConfigurationState', `speaker-${node}`, { status }, { namespace: 'metallb-system' })
+  return { ...object, apiVersion: 'metallb.io/v1beta1' }
+}
+
 for (const { name, conditions, expected } of [
   { name: 'omits a node that has published that it is drained', conditions: [], expected: ['iris2'] },
-  { name: 'keeps a drained node if the other speaker has stopped', conditions: [STOPPED_CONDITION], expected: ['iris1'] },
+  {
+    name: 'keeps a drained node if the other speaker has stopped',
+    conditions: [{ ...STOPPED_CONDITION, lastTransitionTime: '2027-01-01T00:00:00Z' }],
+    expected: ['iris1'],
+  },
 ]) {
   test(`listPlannedRoutes ${name}`, async () => {
-    const buildState = (node: string, status: object) => ({
-      ...buildCoreObject('ConfigurationState', `speaker-${node}`, { status }, { namespace: 'metallb-system' }),
-      apiVersion: 'metallb.io/v1beta1',
-    })
     const drained = buildState('iris1', buildStandingField({ drained: true }))
     const other = buildState('iris2', { ...buildStandingField(), conditions })
 

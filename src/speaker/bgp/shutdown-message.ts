@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-import { truncateUtf8 } from '../../lib/truncate-utf8.ts'
+
 import type { BgpStopReason } from '../../bgp/fsm.ts'
 import type { BgpSessionStatus } from '../../bgp/session-status.ts'
+import { truncateUtf8 } from '../../lib/truncate-utf8.ts'
 import type { Peer } from '../../model/peer/peer.ts'
 import type { NodeDrainReason } from './graceful-shutdown.ts'
 

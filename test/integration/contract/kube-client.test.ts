@@ -4,7 +4,6 @@
  * demand.
  */
 import assert from 'node:assert/strict'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
@@ -13,6 +12,7 @@ import { createConnection } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { gzipSync } from 'node:zlib'
 import { type KubeApi, KubeError, type KubeRequest, MERGE_PATCH_CONTENT_TYPE } from '../../../src/kube/api.ts'
 import { createKubeClient } from '../../../src/kube/client.ts'

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Tests how the informer copes with API server failures, through the real Kubernetes client. */
 import assert from 'node:assert/strict'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { test } from 'node:test'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { SERVICES } from '../../../src/kube/api-resources.ts'
 import { createKubeClient } from '../../../src/kube/client.ts'
 import { createInformerSet, type KubeInformerSet, type WatchedResource } from '../../../src/kube/informer-set.ts'

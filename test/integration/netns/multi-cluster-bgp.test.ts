@@ -4,8 +4,8 @@
  */
 import '../../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { test } from 'node:test'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { FLEET_ADDRESS_ANNOTATION, FLEET_ROUTE_RANK_ANNOTATION } from '../../../src/model/fleet/fleet-annotations.ts'
 import type { LoggedProcess } from '../../framework/netns/logged-process.ts'
 import { pollUntil, SLOW_POLLING } from '../../framework/netns/poll.ts'

@@ -5,8 +5,8 @@
  */
 import '../../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { after, test } from 'node:test'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { L2Responder } from '../../../src/l2/responder.ts'
 import { systemClock as clock } from '../../../src/lib/clock.ts'
 import { createLog } from '../../../src/lib/log.ts'

@@ -5,11 +5,11 @@ import { buildPublishedClusterState } from '../../../src/cluster-state/published
 import { buildPerNodeExplanationSteps } from '../../../src/cluster-state/responses/explain-nodes.ts'
 import type { ExplainStep } from '../../../src/diagnostics/explain-response.ts'
 import { buildStandingStatus, parseStandings } from '../../../src/findings/speaker-standing.ts'
-import { type ConfigurationState, parseConfigurationState } from '../../../src/model/configuration-state.ts'
 import type { ConfigModel } from '../../../src/model/config/config-model.ts'
+import { type ConfigurationState, parseConfigurationState } from '../../../src/model/configuration-state.ts'
 import { planBgp } from '../../../src/plan/bgp.ts'
-import { buildBgpAdvertisement, buildPeer } from '../../framework/builders/plan/cluster-state-fixture.ts'
 import { planL2 } from '../../../src/plan/l2.ts'
+import { buildBgpAdvertisement, buildPeer } from '../../framework/builders/plan/cluster-state-fixture.ts'
 import type { Host, Layer2Cluster } from './layer2-cluster.ts'
 import { WORKLOADS } from './layer2-workloads.ts'
 
@@ -41,7 +41,10 @@ export function assertExplainAgrees(cluster: Layer2Cluster): void {
   }
 }
 
-function assertFact(step: ExplainStep | undefined, { key, node, expected }: Record<'key' | 'node' | 'expected', string>): void {
+function assertFact(
+  step: ExplainStep | undefined,
+  { key, node, expected }: Record<'key' | 'node' | 'expected', string>,
+): void {
   // Equal facts are merged. Their subject lists the first nodes, and counts the others.
   const facts = step?.facts ?? []
   const named = facts.filter(({ subject }) => subject.includes(node))
@@ -59,9 +62,11 @@ function readLayer2Reason(cluster: Layer2Cluster, host: Host, key: string): stri
 }
 
 function readBgpDecision(cluster: Layer2Cluster, host: Host, key: string): string {
-  const plan = cluster.getSpeaker(host).speaker.view.query(key, (service, endpoints, { clusterState, node }) =>
-    planBgp(service, endpoints, { node, clusterState: { ...clusterState, model: addRouter(clusterState.model) } }),
-  )
+  const plan = cluster
+    .getSpeaker(host)
+    .speaker.view.query(key, (service, endpoints, { clusterState, node }) =>
+      planBgp(service, endpoints, { node, clusterState: { ...clusterState, model: addRouter(clusterState.model) } }),
+    )
   assert.ok(plan, `${host.name} does not know ${key}`)
 
   return plan.announce ? 'should send' : plan.message
@@ -73,7 +78,11 @@ function addRouter(model: ConfigModel): ConfigModel {
 }
 
 /** Returns the steps about Layer 2 and BGP. Only the objects of the API server are taken from a speaker's cache. */
-function explainNodes(cluster: Layer2Cluster, key: string, states: readonly ConfigurationState[]): readonly ExplainStep[] {
+function explainNodes(
+  cluster: Layer2Cluster,
+  key: string,
+  states: readonly ConfigurationState[],
+): readonly ExplainStep[] {
   const speakers = new Map(cluster.nodes.map(({ name }) => [name, {}]))
 
   const { view } = cluster.getSpeaker(cluster.pickNode(0)).speaker

@@ -5,8 +5,8 @@ import { mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { CommandIo } from '../../../cli/command-context.ts'
 import { EXIT_CODE } from '../../../cli/exit-codes-and-output.ts'
-import { quoteShellArgument } from '../../../lib/shell-argument.ts'
 import { getErrorCode, OperationalError } from '../../../lib/errors.ts'
+import { quoteShellArgument } from '../../../lib/shell-argument.ts'
 import { MIN_CONTROL_PLANE_KEY_BYTES } from '../../../model/node/control-plane.ts'
 
 const KEY_BYTES = 32
