@@ -69,6 +69,6 @@ test('doctor lists a broken Service on an eBPF data plane as inconclusive, and e
   await fixture.assertClient(WEB, 'fails')
   assert.deepEqual(listProblems(broken), [])
   assert.equal(broken.exitStatus, 2, broken.text)
-  assert.match(broken.text, /^\? The result is inconclusive/)
+  assert.match(broken.text, mention('noReplyWithEbpf'))
   await assert.rejects(runIn('node-2', PROBE_ADDRESS), mention('eBPF', 'hide the replies'))
 })
