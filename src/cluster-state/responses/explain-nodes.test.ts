@@ -112,6 +112,12 @@ const CASES: readonly Case[] = [
     ],
   },
   {
+    name: 'no confirmation while two nodes report the announcement',
+    protocol: 'layer2',
+    announcing: NODES,
+    expected: ['node-1 and node-2: each reports that it answers, which is normal for some seconds after a move'],
+  },
+  {
     name: 'an announcement that nobody confirms',
     protocol: 'layer2',
     announcing: [],
