@@ -26,6 +26,8 @@ import { computeShutdownHandoverMs } from './standing/drain.ts'
 
 /** A node that was cut off has claimed the addresses of its peers too. It needs this time to give them back. */
 const RETURN_SETTLE_MS = 2000
+/** With more Services, a lost speaker gets one record for all its routes, so that its cost does not grow with them. */
+const MAX_SERVICES_PER_DEPARTURE = 500
 /**
  * The reasons for a lost election after which a failback has no gap. The node's link has kept working, and it answers
  * ARP/NDP before its peers release the address.
@@ -209,13 +211,23 @@ export class MoveRecorder {
   *#recordLostRoutes(node: string, clusterState: ClusterState): Generator<void> {
     const { services, membership, log, stats } = this.#options
     const { model, noBgpSession } = clusterState
-    if (model.bgpByPool.size === 0 || noBgpSession?.has(node)) return
+    if (model.peers.length === 0 || noBgpSession?.has(node)) return
 
     // A node that is cut off loses all its peers, whose routes are fine. Of two nodes, neither can tell which it is.
     if (membership?.getDeparture(node)?.wasCutOff && model.nodes.size > 2) return
 
     const { code: cause, phrase } = this.#explainDeparture(node)
-    for (const service of services.keys()) {
+    const keys = Iterator.from(services.keys())
+      .take(MAX_SERVICES_PER_DEPARTURE + 1)
+      .toArray()
+    if (keys.length > MAX_SERVICES_PER_DEPARTURE) {
+      const fields = { event: 'routesWithdrawn', node, cause }
+      log.info(`${node} no longer advertises any BGP routes, because ${phrase} (${cause})`, fields)
+      stats.count('bgp', cause)
+      return
+    }
+
+    for (const service of keys) {
       const cached = services.get(service)
       if (cached && planBgp(cached.service, cached.endpoints, { clusterState, node }).announce) {
         const ips = cached.service.ingress.map(({ ip }) => ip)
