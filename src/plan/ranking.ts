@@ -183,9 +183,12 @@ const BGP_RULES: readonly RankingRule[] = RULES.filter((rule) => 'bgp' in rule)
 /** The rules that apply to one node, each with the factor for its penalty. */
 type Rank = ReadonlyMap<RankingRule, number>
 
+/** Most nodes have this rank. They share it, because an election ranks up to a thousand nodes for each Service. */
+const BEST_RANK: Rank = new Map()
+
 /** Returns the rules that apply to a node in a Layer 2 election. */
 export function rankForLayer2(node: string, input: EligibilityInput): Rank {
-  const rank = new Map<RankingRule, number>()
+  let rank = BEST_RANK
   let isLastResort = false
 
   for (const rule of LAYER2_RULES) {
@@ -195,7 +198,7 @@ export function rankForLayer2(node: string, input: EligibilityInput): Rank {
     const factor = rule.layer2?.(node, input)
     if (!factor) continue
 
-    rank.set(rule, Number(factor))
+    rank = new Map(rank).set(rule, Number(factor))
     if (rule.isLastResort) isLastResort = true
   }
   return rank
@@ -203,16 +206,18 @@ export function rankForLayer2(node: string, input: EligibilityInput): Rank {
 
 /** Returns the rules that apply to a node's BGP routes. */
 export function rankForBgp(node: string, input: BgpRankingInput): Rank {
-  const rank = new Map<RankingRule, number>()
+  let rank = BEST_RANK
   for (const rule of BGP_RULES) {
     const factor = rule.bgp?.(node, input)
-    if (factor) rank.set(rule, Number(factor))
+    if (factor) rank = new Map(rank).set(rule, Number(factor))
   }
   return rank
 }
 
 /** Sums the penalties of a node. With `onlyDefects`, it leaves out those with which the node still serves. */
 export function sumPenalties(rank: Rank, { onlyDefects = false } = {}): number {
+  if (rank === BEST_RANK) return 0
+
   let sum = 0
   for (const [{ penalty }, factor] of rank) {
     if (!onlyDefects || penalty >= MIN_DEFECT_PENALTY) sum += penalty * factor

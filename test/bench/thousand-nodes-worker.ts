@@ -19,7 +19,6 @@ import { pollUntil, waitUntil } from '../framework/netns/poll.ts'
 import { run } from '../framework/netns/run-command.ts'
 import { getSandboxDirectory, initSandbox } from '../framework/netns/sandbox.ts'
 import { estimateWorkingSetMb } from '../framework/netns/working-set.ts'
-import { selectByScale } from './bench-scale.ts'
 import { readSchedulerCpuMs } from './cpu-time.ts'
 import { AGENT_PATH } from './isolated-agent.ts'
 import { buildApiEndpointSlice, buildApiService } from './kube-objects.ts'
@@ -32,7 +31,7 @@ import { StubApiServer } from './stub-api-server.ts'
 export type CpuComparison = Readonly<{ ms: number; baselineMs: number }>
 /** `writtenMs` is null with BGP, whose peer has no session. */
 export type ThousandNodesResult = Readonly<
-  Record<'rest' | 'service' | 'slice' | 'replaced', CpuComparison> & { workingSetMb: number; writtenMs: number | null }
+  Record<'rest' | 'service' | 'slice' | 'replaced' | 'replacedMean', CpuComparison> & { workingSetMb: number; writtenMs: number | null }
 >
 /** How the Services are advertised. */
 export type Protocol = 'Layer 2' | 'BGP'
@@ -52,10 +51,10 @@ const EVENT_INTERVAL_MS = 20
 /** Startup work goes on after a speaker is ready. It comes in bursts, so a quiet second does not show its end. */
 const WARM_UP_MS = 30_000
 /**
- * Each round takes four seconds. The median is used, because a push/pull of all members occasionally falls into a
- * round.
+ * Each round takes four seconds. The data path probes update all their targets once a minute while members change, which
+ * spans up to three rounds. The median of all rounds is the cost without that update, and their mean the cost with it.
  */
-const REPLACEMENT_ROUNDS = selectByScale({ test: 3, bench: 5, record: 11 })
+const REPLACEMENT_ROUNDS = 11
 /** The speaker's flags in deploy/manifests/with-agent, except those that have their default values. */
 const CHART_FLAGS = { 'secure-port': 9120, 'connection-forwarding': 'auto', 'connection-retry': true }
 /** Stands in for the endpoint at which a speaker asks kube-proxy for its mode. */
@@ -247,12 +246,17 @@ async function measure(
   const all: CpuComparison[] = []
   const replace = () => Promise.all([memberlist, empty.memberlist].map((one) => one.replace(all.length)))
   while (all.length < REPLACEMENT_ROUNDS) all.push(await measurePerStep(1, replace, empty.speaker))
-  const replaced = { ms: median(all.map(({ ms }) => ms)), baselineMs: median(all.map(({ baselineMs }) => baselineMs)) }
+  const summarize = (average: (values: readonly number[]) => number) => ({
+    ms: average(all.map(({ ms }) => ms)),
+    baselineMs: average(all.map(({ baselineMs }) => baselineMs)),
+  })
+  const replaced = summarize(median)
+  const replacedMean = summarize((values) => values.reduce((sum, value) => sum + value) / values.length)
   const writtenMs = await written
   assert(memberlist.areBfdSessionsUp && !speaker.hasExited, speaker.describe())
   const workingSetMb = estimateWorkingSetMb(speaker.pid)
   for (const program of [speaker, empty.speaker, small.speaker, reader]) program.signal('SIGKILL')
-  return { ...costs, replaced, writtenMs, workingSetMb }
+  return { ...costs, replaced, replacedMean, writtenMs, workingSetMb }
 }
 
 initSandbox()

@@ -25,7 +25,7 @@ export async function bench(): Promise<readonly Measurement[]> {
 
 async function measure(launcher: string, protocol: Protocol): Promise<readonly Measurement[]> {
   const output = await runScriptInSandbox([join(import.meta.dirname, 'thousand-nodes-worker.ts'), launcher, protocol])
-  const { rest, service, slice, replaced, workingSetMb, writtenMs }: ThousandNodesResult = JSON.parse(output)
+  const { rest, service, slice, replaced, replacedMean, workingSetMb, writtenMs }: ThousandNodesResult = JSON.parse(output)
 
   const prefix = `1,000 nodes, ${protocol}`
   const bounds = BOUNDS[protocol]
@@ -43,6 +43,7 @@ async function measure(launcher: string, protocol: Protocol): Promise<readonly M
       bounds.replacement,
     ),
     buildRatio(`${prefix}: a speaker is replaced, 10,000 Services against none`, replaced, 2),
+    buildRatio(`${prefix}: the same on average, with the update of all probe targets`, replacedMean, 3),
     {
       name: `${prefix}: speaker with 10,000 Services, working set`,
       value: workingSetMb,
