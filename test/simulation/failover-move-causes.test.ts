@@ -273,3 +273,20 @@ test('BGP routes are counted once by cause, whether their node withdraws them or
   assert.deepEqual(series, ['node1 cause="speakerDied"} 8', 'node1 cause="drained"} 8'])
   assert.equal(cluster.countLogEvents('routesWithdrawn'), 8)
 })
+
+for (const [services, records] of [
+  [500, 500],
+  [501, 1],
+] as const) {
+  test(`a dead speaker's routes for ${services} Services make ${records} log lines`, async () => {
+    const { cluster } = await start(3, { ...FAST_DETECTOR, bgpAnnouncer: IDLE_BGP_ANNOUNCER }, services)
+    cluster.api.put(buildPeerObject('tor'))
+    cluster.api.put(buildBgpAdvertisement('all'))
+    await cluster.advance(1000)
+
+    cluster.crash(cluster.getNode(0))
+    await cluster.advance(5000)
+
+    assert.equal(cluster.countLogEvents('routesWithdrawn'), records)
+  })
+}
