@@ -215,6 +215,8 @@ export class FreeAddressScanner {
 
   /** Excludes the infrastructure addresses from the scan, because the controller does not allocate them. */
   #updateExcludedAddresses(): void {
+    if (!this.#allocations) return
+
     const excluded = buildExcludedAddresses(this.#model, this.#networks, {
       interfaces: [[this.#options.node, this.#interfaceAddresses]],
     })
@@ -225,7 +227,7 @@ export class FreeAddressScanner {
       const isPoolOfNameServer = isDedicated && kind === 'nameServer'
       return !isPoolOfNameServer
     })
-    this.#allocations?.setExcluded(new Map(unprobed))
+    this.#allocations.setExcluded(new Map(unprobed))
   }
 
   /** Probes new pools in bursts. Runs concurrently with `#run`, whose rate-limited probes can take many seconds. */
