@@ -11,7 +11,7 @@ import {
   buildNodeObject,
   buildPoolObject,
 } from '../../test/framework/builders/model/kube-objects.ts'
-import { parseSimulateArgs } from '../../test/golden/run-simulate.ts'
+import { parseSimulateArgs } from '../../test/framework/run-simulate.ts'
 import { runCheck } from './check/main.ts'
 import { runSimulate } from './simulate/main.ts'
 

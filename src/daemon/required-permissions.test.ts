@@ -8,7 +8,7 @@ import {
   readManifests,
 } from '../../test/framework/apiserver/apply-manifests.ts'
 import { NAMESPACE } from '../../test/framework/apiserver/credentials.ts'
-import { isOptionalPermission, listGrantedPermissions } from '../../test/integration/apiserver/install/rbac-audit.ts'
+import { isOptionalPermission, listGrantedPermissions } from '../../test/framework/apiserver/rbac-audit.ts'
 import { ANY_NAME, formatRequiredPermission } from '../kube/self-access-review.ts'
 import { getNestedList } from '../lib/unstructured.ts'
 import { listControllerPermissions, listFleetPermissions, listSpeakerPermissions } from './required-permissions.ts'

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { MESSAGES } from '../../test/fuzz/gossip-vectors.ts'
+import { MESSAGES } from '../../test/framework/builders/gossip-vectors.ts'
 import { decodeHex, encodeHex } from '../net/mac-and-hex.ts'
 import { decodeGossipMessage, encodeGossipMessage, MAX_PUSH_PULL_MEMBER_STATES } from './codec.ts'
 import type { AliveMessage, GossipMessage, PushPullMemberState } from './messages.ts'

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { LABELLED_PACKETS, MESSAGES, PACKET_KEY_BYTE } from '../../test/fuzz/gossip-vectors.ts'
+import { LABELLED_PACKETS, MESSAGES, PACKET_KEY_BYTE } from '../../test/framework/builders/gossip-vectors.ts'
 import { decodeHex, encodeHex } from '../net/mac-and-hex.ts'
 import { decrypt, deriveMemberlistKey, ENCRYPTION_OVERHEAD_BYTES, encrypt } from './crypto.ts'
 

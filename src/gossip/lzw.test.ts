@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { createHash } from 'node:crypto'
 import { test } from 'node:test'
-import { generateLcgBytes, LZW, LZW_DIGESTS } from '../../test/fuzz/gossip-vectors.ts'
+import { generateLcgBytes, LZW, LZW_DIGESTS } from '../../test/framework/builders/gossip-vectors.ts'
 import { decodeHex, encodeHex } from '../net/mac-and-hex.ts'
 import { compressLzw, decompressLzw } from './lzw.ts'
 

@@ -9,7 +9,7 @@ import {
   SERF_KEY,
   STREAM_KEY_BYTE,
   STREAMS,
-} from '../../test/fuzz/gossip-vectors.ts'
+} from '../../test/framework/builders/gossip-vectors.ts'
 import { decodeHex, encodeHex } from '../net/mac-and-hex.ts'
 import { decodeGossipMessage, encodeGossipMessage } from './codec.ts'
 import { compressLzw } from './lzw.ts'

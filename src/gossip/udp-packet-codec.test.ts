@@ -8,7 +8,7 @@ import {
   PACKET_KEY_BYTE,
   PACKETS,
   SERF_KEY,
-} from '../../test/fuzz/gossip-vectors.ts'
+} from '../../test/framework/builders/gossip-vectors.ts'
 import { decodeHex, encodeHex } from '../net/mac-and-hex.ts'
 import { decodeGossipMessage, encodeGossipMessage } from './codec.ts'
 import { decrypt } from './crypto.ts'

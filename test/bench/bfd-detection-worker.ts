@@ -16,7 +16,7 @@ import {
   buildRouterBfdConfig,
   NODE_ASN,
   ROUTER_ASN,
-} from '../integration/interop/bfd-config-builders.ts'
+} from '../framework/interop/bfd-config-builders.ts'
 import {
   fetchSpeakerPeer,
   fetchSpeakerPeers,
@@ -24,14 +24,14 @@ import {
   readPeerLogEntries,
   type SpeakerLogEntry,
   waitForLogEvent,
-} from '../integration/interop/bfd-fixture.ts'
+} from '../framework/interop/bfd-fixture.ts'
 import {
   buildAddressPool,
   buildBgpAdvertisement,
   buildBgpPeerManifest,
   buildNode,
   buildServiceWithEndpoint,
-} from '../integration/interop/bgp-manifest-builders.ts'
+} from '../framework/interop/bgp-manifest-builders.ts'
 import { BfdTestbed } from './bfd-testbed.ts'
 
 export type BfdDetectionOptions = Readonly<{ launcher: string; rounds: number; intervalMs: number }>

@@ -15,14 +15,14 @@ import {
   buildRouterBfdConfig,
   NODE_ASN,
   ROUTER_ASN,
-} from '../integration/interop/bfd-config-builders.ts'
+} from '../framework/interop/bfd-config-builders.ts'
 import {
   buildAddressPool,
   buildBgpAdvertisement,
   buildBgpPeerManifest,
   buildNode,
   buildServiceWithEndpoint,
-} from '../integration/interop/bgp-manifest-builders.ts'
+} from '../framework/interop/bgp-manifest-builders.ts'
 import { BfdTestbed } from './bfd-testbed.ts'
 
 export type BfdRerouteOptions = Readonly<{ launcher: string; rounds: number; intervalMs: number }>

@@ -13,9 +13,9 @@ import {
   buildRouterBfdConfig,
   NODE_ASN,
   ROUTER_ASN,
-} from '../integration/interop/bfd-config-builders.ts'
-import { fetchSpeakerPeers } from '../integration/interop/bfd-fixture.ts'
-import { buildAddressPool, buildBgpPeerManifest, buildNode } from '../integration/interop/bgp-manifest-builders.ts'
+} from '../framework/interop/bfd-config-builders.ts'
+import { fetchSpeakerPeers } from '../framework/interop/bfd-fixture.ts'
+import { buildAddressPool, buildBgpPeerManifest, buildNode } from '../framework/interop/bgp-manifest-builders.ts'
 import { BfdTestbed, setRealTimePriority } from './bfd-testbed.ts'
 
 export type BfdScaleOptions = Readonly<{ launcher: string; sessions: number; intervalMs: number; seconds: number }>

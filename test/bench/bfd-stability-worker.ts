@@ -18,14 +18,14 @@ import {
   buildRouterBfdConfig,
   NODE_ASN,
   ROUTER_ASN,
-} from '../integration/interop/bfd-config-builders.ts'
-import { fetchRouterBfdStatus, fetchSpeakerPeers } from '../integration/interop/bfd-fixture.ts'
+} from '../framework/interop/bfd-config-builders.ts'
+import { fetchRouterBfdStatus, fetchSpeakerPeers } from '../framework/interop/bfd-fixture.ts'
 import {
   buildAddressPool,
   buildBgpAdvertisement,
   buildBgpPeerManifest,
   buildNode,
-} from '../integration/interop/bgp-manifest-builders.ts'
+} from '../framework/interop/bgp-manifest-builders.ts'
 import { type BfdEndpointCounters, countFlaps } from './bfd-flap-count.ts'
 import { type BfdSpeakerOptions, BfdTestbed, setRealTimePriority } from './bfd-testbed.ts'
 import { withCpuLoad } from './cpu-load.ts'

@@ -10,9 +10,9 @@ import { SEARCH_PATH } from '../framework/netns/run-command.ts'
 import { getSandboxDirectory } from '../framework/netns/sandbox.ts'
 import { FrrRouter } from '../framework/routers/frr.ts'
 import type { RouterKind, RouterNeighborConfig, TestRouter } from '../framework/routers/router.ts'
-import { ROUTER_ASN } from '../integration/interop/bfd-config-builders.ts'
-import { fetchSpeakerPeers, isBgpAndBfdUp, type SpeakerPeerStatus } from '../integration/interop/bfd-fixture.ts'
-import { BgpFixture } from '../integration/interop/bgp-fixture.ts'
+import { ROUTER_ASN } from '../framework/interop/bfd-config-builders.ts'
+import { fetchSpeakerPeers, isBgpAndBfdUp, type SpeakerPeerStatus } from '../framework/interop/bfd-fixture.ts'
+import { BgpFixture } from '../framework/interop/bgp-fixture.ts'
 
 const READY_TIMEOUT_MS = 60_000
 const TIMEOUT_MS = 60_000

@@ -12,7 +12,7 @@ import {
   routeServicesToNode,
   SERVICE_IPS,
   stopForwardingFixture,
-} from '../integration/netns/conn-forwarding-fixture.ts'
+} from '../framework/nftables/conn-forwarding-fixture.ts'
 
 /** Median connection setup and packet latencies of one run, in nanoseconds. */
 export type ForwardingLatencies = Readonly<{ connect: number; packet: number }>

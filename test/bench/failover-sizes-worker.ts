@@ -13,7 +13,7 @@ import { FAST_DETECTOR_FLAG, FailoverFixture } from '../framework/netns/failover
 import { pollUntil } from '../framework/netns/poll.ts'
 import { run } from '../framework/netns/run-command.ts'
 import { getSandboxDirectory, initSandbox } from '../framework/netns/sandbox.ts'
-import { ArpProber } from '../integration/netns/arp-prober.ts'
+import { ArpProber } from '../framework/netns/arp-prober.ts'
 import { OWNER_NODE } from './failover-testbed.ts'
 
 export type FailoverSizesOptions = Readonly<{ launcher: string; sizes: readonly number[]; crashes: number }>

@@ -10,7 +10,7 @@ import { FAST_DETECTOR_FLAG, FailoverFixture, type SpeakerLaunchOptions } from '
 import { generateServiceAddresses } from '../framework/netns/failover-manifests.ts'
 import { pollUntil } from '../framework/netns/poll.ts'
 import { getSandboxDirectory, initSandbox } from '../framework/netns/sandbox.ts'
-import { ArpProber } from '../integration/netns/arp-prober.ts'
+import { ArpProber } from '../framework/netns/arp-prober.ts'
 
 /** Number of addresses that are probed continuously. Gratuitous ARP is observed for all addresses. */
 const PROBED_ADDRESS_COUNT = 5

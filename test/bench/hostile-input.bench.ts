@@ -21,7 +21,7 @@ import {
   buildPoolObject,
   loadTestConfig,
 } from '../framework/builders/model/kube-objects.ts'
-import { readNormalizedCpuMs } from '../fuzz/cpu-budget.ts'
+import { readNormalizedCpuMs } from '../framework/cpu-budget.ts'
 import type { Measurement } from './measurement.ts'
 
 const MANY = 100_000

@@ -20,8 +20,8 @@ import {
   mustParseIp,
   runIpBatch,
   stopForwardingFixture,
-} from '../integration/netns/conn-forwarding-fixture.ts'
-import { addDmzNetwork, type FeatureSettings, writeFeatures } from '../integration/netns/nftables-features-fixture.ts'
+} from '../framework/nftables/conn-forwarding-fixture.ts'
+import { addDmzNetwork, type FeatureSettings, writeFeatures } from '../framework/nftables/nftables-features-fixture.ts'
 import { selectByScale } from './bench-scale.ts'
 
 /** Median nanoseconds of a new TCP connection, of a packet to the Pod, and of a packet from the Pod. */

@@ -19,8 +19,8 @@ import {
   runIpBatch,
   SERVICE_IPS,
   startOnHost,
-} from '../integration/netns/conn-forwarding-fixture.ts'
-import { buildStraySegments, startFlood } from '../integration/netns/conn-forwarding-forged-packets.ts'
+} from '../framework/nftables/conn-forwarding-fixture.ts'
+import { buildStraySegments, startFlood } from '../framework/nftables/conn-forwarding-forged-packets.ts'
 
 /** `scale` divides the speed of gigabit links and the default `packetsPerSecond`, so that the CPU is no bottleneck. */
 export type Network = Readonly<{ mode: keyof typeof MODES; family: IpFamily; scale: number }>

@@ -6,8 +6,8 @@ import {
   destroySockets,
   openConnectionsViaNode,
   stopForwardingFixture,
-} from '../integration/netns/conn-forwarding-fixture.ts'
-import { buildStraySegments, startFlood } from '../integration/netns/conn-forwarding-forged-packets.ts'
+} from '../framework/nftables/conn-forwarding-fixture.ts'
+import { buildStraySegments, startFlood } from '../framework/nftables/conn-forwarding-forged-packets.ts'
 import type { Measurement } from './measurement.ts'
 import {
   agents,

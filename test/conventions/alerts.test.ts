@@ -7,7 +7,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { parseAllDocuments } from 'yaml'
 import { getNestedList, getNestedString } from '../../src/lib/unstructured.ts'
-import { listRepoFiles, readRepoFile } from './repo-files.ts'
+import { listRepoFiles, readRepoFile } from '../framework/repo-files.ts'
 
 const RUNBOOKS = 'docs/runbooks/'
 /** Series that Prometheus generates itself. */

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { isMap, parseDocument, visit } from 'yaml'
-import { listRepoFiles, readRepoFile } from './repo-files.ts'
+import { listRepoFiles, readRepoFile } from '../framework/repo-files.ts'
 
 const CHART = 'deploy/helm/metallb'
 const TESTED_PROGRAMS = 'tools/third-party/chart-programs'

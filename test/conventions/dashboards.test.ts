@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { type GrafanaPanel, listLabelQueries, parseDashboard } from '../framework/netns/grafana-dashboard.ts'
-import { listRepoFiles, readRepoFile } from './repo-files.ts'
+import { listRepoFiles, readRepoFile } from '../framework/repo-files.ts'
 
 const DASHBOARD_DIR = 'deploy/helm/metallb/files/dashboards/'
 const dashboards = listRepoFiles()

@@ -7,8 +7,8 @@ import { test } from 'node:test'
 import { DocumentedCommand } from '../../src/cli/commands/define-command.ts'
 import { createProgram, listCommands } from '../../src/cli/commands/program.ts'
 import { CURRENT_BUILD } from '../framework/current-build.ts'
-import { type CommandCatalog, checkCommandLine, checkMentionedCommands, extractCommands } from './doc-commands.ts'
-import { listRepoFiles, ROOT, readRepoFile } from './repo-files.ts'
+import { type CommandCatalog, checkCommandLine, checkMentionedCommands, extractCommands } from '../framework/doc-commands.ts'
+import { listRepoFiles, ROOT, readRepoFile } from '../framework/repo-files.ts'
 
 const docPaths = listRepoFiles().filter((path) => path.endsWith('.md'))
 const exists = (path: string) => existsSync(join(ROOT, path))

@@ -4,7 +4,7 @@ import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { checkLinks, extractHeadingAnchors } from './doc-links.ts'
-import { findViolations, ROOT, readRepoFile } from './repo-files.ts'
+import { findViolations, ROOT, readRepoFile } from '../framework/repo-files.ts'
 
 const checkout = { exists: (path: string) => existsSync(join(ROOT, path)), read: readRepoFile }
 

@@ -7,7 +7,7 @@ import { buildNavigation, listNavigationPaths, parseContents } from '../../site/
 import { getPageUrl, isPage } from '../../site/pages.ts'
 import { parseSiteSettings } from '../../site/settings.ts'
 import { stripPromptsAndOutput } from '../../site/transcripts.ts'
-import { findViolations, listRepoFiles, readRepoFile } from './repo-files.ts'
+import { findViolations, listRepoFiles, readRepoFile } from '../framework/repo-files.ts'
 
 const pages = listRepoFiles().filter(isPage)
 const { user, developer } = buildNavigation(readRepoFile)

@@ -15,7 +15,7 @@ import { FINDING_CODES } from '../../src/lint/acknowledged-codes.ts'
 import { MANIFEST_PROBLEM_CODES } from '../../src/manifests/problem-codes.ts'
 import { SCHEMA_PROBLEM_CODES } from '../../src/manifests/validate-against-crd.ts'
 import { CONFIG_PROBLEM_CODES } from '../../src/model/config/problem-codes.ts'
-import { listRepoFiles, readRepoFile } from './repo-files.ts'
+import { listRepoFiles, readRepoFile } from '../framework/repo-files.ts'
 
 const ERRORS_DOC = readRepoFile('docs/reference/errors.md')
 const sections = [...ERRORS_DOC.matchAll(/^## `(\w+)`$/gm)].map(([, code]) => code)

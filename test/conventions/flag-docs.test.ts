@@ -8,7 +8,7 @@ import { LAN_GOSSIP_CONFIG, WAN_GOSSIP_CONFIG } from '../../src/gossip/config.ts
 import { asRecord } from '../../src/lib/unstructured.ts'
 import { parseMemberlistConfigFile } from '../../src/speaker/membership/config-file.ts'
 import { listFlagRows } from '../../tools/generate/emit-flags-reference.ts'
-import { findViolations, readRepoFile } from './repo-files.ts'
+import { findViolations, readRepoFile } from '../framework/repo-files.ts'
 
 const FLAGS_DOC = readRepoFile('docs/reference/flags.md')
 const FLAG_ROWS = listFlagRows()

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { checkLockfile, type Lockfile, type PackageJson } from './lockfile.ts'
-import { readRepoFile } from './repo-files.ts'
+import { readRepoFile } from '../framework/repo-files.ts'
 
 for (const directory of ['', 'site/']) {
   test(`${directory}package-lock.json pins every package by hash and contains no registry URLs`, () => {

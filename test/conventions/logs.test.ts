@@ -5,7 +5,7 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { findViolations, readRepoFile } from './repo-files.ts'
+import { findViolations, readRepoFile } from '../framework/repo-files.ts'
 
 const DIRECT_OUTPUT = /process\.std(?:out|err)\.write|console\./g
 /**

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { parse, parseAllDocuments } from 'yaml'
-import { readRepoFile } from './repo-files.ts'
+import { readRepoFile } from '../framework/repo-files.ts'
 
 type Labels = Readonly<Record<string, string>>
 type Container = Readonly<{ name: string; image: string; ports: { name: string; containerPort: number }[] }>

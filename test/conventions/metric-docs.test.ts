@@ -31,7 +31,7 @@ import {
   registerSpeakerMetrics,
 } from '../../src/speaker/metrics.ts'
 import { MoveStats } from '../../src/speaker/move-stats.ts'
-import { listRepoFiles, readRepoFile } from './repo-files.ts'
+import { listRepoFiles, readRepoFile } from '../framework/repo-files.ts'
 
 type MetricRow = Readonly<{ name: string; type: string; labels: string; component: string }>
 

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { checkPurity, isPure } from './purity.ts'
-import { findViolations } from './repo-files.ts'
+import { findViolations } from '../framework/repo-files.ts'
 
 test('the pure modules use no clocks, timers, sockets or randomness', () => {
   assert.deepEqual(findViolations(checkPurity, isPure), [])

@@ -8,7 +8,7 @@ import { parseAllDocuments } from 'yaml'
 import { ACCESS_EVENT_REASON, ACCESS_RESTORED_REASON } from '../../src/findings/access-problems.ts'
 import { GOSSIP_BLOCKED_CODES } from '../../src/findings/catalogue.ts'
 import { convertCodeToApiReason } from '../../src/lib/event-condition-reason.ts'
-import { listRepoFiles, readRepoFile } from './repo-files.ts'
+import { listRepoFiles, readRepoFile } from '../framework/repo-files.ts'
 
 type PolicyRule = Readonly<{
   apiGroups: readonly string[]

@@ -2,7 +2,7 @@
 /** Checks that no test changes the host's network because it enters its sandbox too late, or not at all. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { isTest, listRepoFiles, readRepoFile } from './repo-files.ts'
+import { isTest, listRepoFiles, readRepoFile } from '../framework/repo-files.ts'
 
 const NEEDS_SANDBOX = /enter-sandbox\.ts'$|\b(?:runIp|createVethPairWithoutIpv6|enableIpv6|getSandboxDirectory)\(/m
 

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { matchesGlob } from 'node:path'
 import { test } from 'node:test'
-import { findViolations, isTest, isTypeScript } from './repo-files.ts'
+import { findViolations, isTest, isTypeScript } from '../framework/repo-files.ts'
 import { stripComments } from './strip-comments.ts'
 
 /** Test programs that an emulated machine runs directly. */

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { parse } from 'yaml'
 import { findStages, TEST_STAGES, type TestStage } from '../../tools/test/test-stages.ts'
-import { isTest, listRepoFiles, readRepoFile } from './repo-files.ts'
+import { isTest, listRepoFiles, readRepoFile } from '../framework/repo-files.ts'
 
 type Workflow = Readonly<{ jobs: { test: { strategy: { matrix: { stage: readonly string[] } } } } }>
 

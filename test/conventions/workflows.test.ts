@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { parse } from 'yaml'
-import { listRepoFiles, readRepoFile } from './repo-files.ts'
+import { listRepoFiles, readRepoFile } from '../framework/repo-files.ts'
 
 type Step = Readonly<{ run?: string; uses?: string; with?: Readonly<Record<string, unknown>> }>
 type Job = Readonly<{ steps?: readonly Step[]; permissions?: Readonly<Record<string, string>> }>

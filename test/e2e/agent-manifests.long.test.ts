@@ -16,7 +16,7 @@ import { applyYaml, installMetallb, METALLB_NAMESPACE_ARGS, runKubectl } from '.
 import { mention } from '../framework/mention.ts'
 import { waitUntil } from '../framework/netns/poll.ts'
 import { run } from '../framework/netns/run-command.ts'
-import { type ConnectionForwardingFixture, createConnectionForwardingFixture } from './connections-fixture.ts'
+import { type ConnectionForwardingFixture, createConnectionForwardingFixture } from '../framework/connections/connections-fixture.ts'
 
 const NATIVE = join(import.meta.dirname, '../../deploy/manifests')
 const WITH_AGENT = join(NATIVE, 'with-agent')

@@ -11,15 +11,15 @@ import { E2E_TIMEOUT_MS } from '../framework/cluster/e2e-fixture.ts'
 import { mention } from '../framework/mention.ts'
 import { pollUntil } from '../framework/netns/poll.ts'
 import { run } from '../framework/netns/run-command.ts'
-import type { BrokenConnection } from './connections-client.ts'
+import type { BrokenConnection } from '../framework/connections/connections-client.ts'
 import {
   type ConnectionForwardingFixture,
   createConnectionForwardingFixture,
   rollOutHelmValue,
   runHelm,
-} from './connections-fixture.ts'
-import { RandomDisruptionRunner } from './random-disruptions.ts'
-import { assertRollingUpdates } from './rolling-updates.ts'
+} from '../framework/connections/connections-fixture.ts'
+import { RandomDisruptionRunner } from '../framework/connections/random-disruptions.ts'
+import { assertRollingUpdates } from '../framework/connections/rolling-updates.ts'
 import { assertSharingWithDifferentPods } from './shared-address.ts'
 
 const SEEDS = Number(process.env['CONNECTION_SEEDS'] ?? 1)

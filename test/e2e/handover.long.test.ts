@@ -14,7 +14,7 @@ import {
   createConnectionForwardingFixture,
   rollOutHelmValue,
   runHelm,
-} from './connections-fixture.ts'
+} from '../framework/connections/connections-fixture.ts'
 
 const PLUGIN = join(import.meta.dirname, '../../bin/kubectl-metallb')
 /** Longer than a standby waits for a speaker that is ready but has not reported. */

@@ -31,9 +31,9 @@ import { pollUntil } from '../framework/netns/poll.ts'
 import { readFileIfExists } from '../framework/netns/read-file-if-exists.ts'
 import { run } from '../framework/netns/run-command.ts'
 import { getSandboxDirectory } from '../framework/netns/sandbox.ts'
-import { writeDebugKustomization } from '../integration/apiserver/install/debug-kustomization.ts'
-import { ArpProber } from '../integration/netns/arp-prober.ts'
-import { CLIENT_IP, peerWithClient } from './client-router.ts'
+import { writeDebugKustomization } from '../framework/apiserver/debug-kustomization.ts'
+import { ArpProber } from '../framework/netns/arp-prober.ts'
+import { CLIENT_IP, peerWithClient } from '../framework/connections/client-router.ts'
 
 const NODES = ['node-1', 'node-2', 'node-3']
 const POOL = Array.from({ length: 11 }, (_, at) => `192.168.1.${240 + at}`)

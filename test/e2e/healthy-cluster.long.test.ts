@@ -11,7 +11,7 @@ import { getNestedField, getNestedList, getNestedString } from '../../src/lib/un
 import { CHART_DIRECTORY } from '../../tools/generate/render-chart.ts'
 import { applyYaml, METALLB_NAMESPACE_ARGS, runKubectl } from '../framework/cluster/e2e-fixture.ts'
 import { pollUntil } from '../framework/netns/poll.ts'
-import { type ConnectionForwardingFixture, createConnectionForwardingFixture, runHelm } from './connections-fixture.ts'
+import { type ConnectionForwardingFixture, createConnectionForwardingFixture, runHelm } from '../framework/connections/connections-fixture.ts'
 import { DiagnosticsSampler, describeAlarms, runPlugin } from './healthy-cluster-sampler.ts'
 
 const STEP_TIMEOUT_MS = 90_000

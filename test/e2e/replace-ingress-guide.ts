@@ -12,7 +12,7 @@ import { mention } from '../framework/mention.ts'
 import { pollUntil } from '../framework/netns/poll.ts'
 import { SEARCH_PATH } from '../framework/netns/run-command.ts'
 import { formatTrafficStats, type TrafficStats } from '../framework/netns/traffic-generator.ts'
-import { startTraffic } from './take-over-fixture.ts'
+import { startTraffic } from '../framework/take-over/take-over-fixture.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
 const GUIDE = readFileSync(join(ROOT, 'docs/guides/replace-ingress-nginx.md'), 'utf8')

@@ -31,7 +31,7 @@ import {
   startAsAdmin,
   startTraffic,
   waitForNextHops,
-} from './take-over-fixture.ts'
+} from '../framework/take-over/take-over-fixture.ts'
 
 const HELM = ensureHelmBinary()
 const NAMESPACE = ['-n', 'metallb-system']

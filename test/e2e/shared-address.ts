@@ -11,8 +11,8 @@ import {
 } from '../framework/cluster/e2e-fixture.ts'
 import { mention } from '../framework/mention.ts'
 import { pollUntil } from '../framework/netns/poll.ts'
-import { CLIENT_IP } from './client-router.ts'
-import type { ConnectionForwardingFixture } from './connections-fixture.ts'
+import { CLIENT_IP } from '../framework/connections/client-router.ts'
+import type { ConnectionForwardingFixture } from '../framework/connections/connections-fixture.ts'
 import { runPlugin } from './healthy-cluster-sampler.ts'
 
 const ADDRESSES = { lan: '192.168.1.249', routed: '198.51.100.249' }

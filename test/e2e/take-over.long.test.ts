@@ -15,7 +15,7 @@ import {
   type MigrationFixture,
   revertToMetallb,
   runHelm,
-} from './take-over-fixture.ts'
+} from '../framework/take-over/take-over-fixture.ts'
 import {
   assertRevert,
   assertTakeOver,
@@ -26,7 +26,7 @@ import {
   type PreservedState,
   printDebugInfo,
   readPreservedState,
-} from './take-over-steps.ts'
+} from '../framework/take-over/take-over-steps.ts'
 
 /** The upstream MetalLB versions to test. metallb-ts is installed after each of them. */
 const VERSIONS = (process.env['OLD_VERSIONS'] ?? '0.13.12 0.16.1').split(' ')

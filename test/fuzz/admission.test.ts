@@ -25,7 +25,7 @@ import {
   NAMESPACE,
 } from '../framework/builders/model/kube-objects.ts'
 import { createSeededRandom } from '../framework/seeded-random.ts'
-import { readNormalizedCpuMs } from './cpu-budget.ts'
+import { readNormalizedCpuMs } from '../framework/cpu-budget.ts'
 import { generateMutatedManifest } from './manifest-mutator.ts'
 
 const SEED = Number(process.env['FUZZ_SEED'] ?? 1)

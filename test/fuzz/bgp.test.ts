@@ -25,8 +25,8 @@ import {
   IBGP_OPTIONS,
   prependBgpMarker,
   TWO_OCTET_AS_OPTIONS,
-} from './bgp-vectors.ts'
-import { readNormalizedCpuMs } from './cpu-budget.ts'
+} from '../framework/builders/bgp/bgp-vectors.ts'
+import { readNormalizedCpuMs } from '../framework/cpu-budget.ts'
 
 const SEED = Number(process.env['FUZZ_SEED'] ?? 1)
 const SECONDS = Number(process.env['FUZZ_SECONDS'] ?? 4)

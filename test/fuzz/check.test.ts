@@ -12,7 +12,7 @@ import { after, test } from 'node:test'
 import { runCheck } from '../../src/cli/check/main.ts'
 import { snapshotProcessEnv } from '../../src/cli/exit-codes-and-output.ts'
 import { createSeededRandom } from '../framework/seeded-random.ts'
-import { measureCostInYamlMb, readNormalizedCpuMs } from './cpu-budget.ts'
+import { measureCostInYamlMb, readNormalizedCpuMs } from '../framework/cpu-budget.ts'
 import { generateMutatedManifest } from './manifest-mutator.ts'
 import { WORST_CASE_YAML } from './worst-case-yaml.ts'
 

@@ -21,7 +21,7 @@ import {
 } from '../../src/gossip/udp-packet-codec.ts'
 import { decodeHex } from '../../src/net/mac-and-hex.ts'
 import { createSeededRandom } from '../framework/seeded-random.ts'
-import { readNormalizedCpuMs } from './cpu-budget.ts'
+import { readNormalizedCpuMs } from '../framework/cpu-budget.ts'
 import {
   COMPRESSED_STREAMS,
   ENCRYPTED_PACKETS,
@@ -31,7 +31,7 @@ import {
   PACKETS,
   SERF_KEY,
   STREAMS,
-} from './gossip-vectors.ts'
+} from '../framework/builders/gossip-vectors.ts'
 
 const SEED = Number(process.env['FUZZ_SEED'] ?? 1)
 const SECONDS = Number(process.env['FUZZ_SECONDS'] ?? 4)

@@ -45,7 +45,7 @@ import {
   replaceAtPath,
   VALID_CLUSTER_OBJECTS,
 } from './api-objects-fixture.ts'
-import { readNormalizedCpuMs } from './cpu-budget.ts'
+import { readNormalizedCpuMs } from '../framework/cpu-budget.ts'
 
 const SEED = Number(process.env['FUZZ_SEED'] ?? 1)
 const RUNS = Number(process.env['FUZZ_RUNS'] ?? 100)

@@ -13,7 +13,7 @@ import { JsonLineScanner, JsonListScanner, parseJsonItem } from '../../src/kube/
 import { ObjectTrimmer } from '../../src/kube/trim-cached-objects.ts'
 import { OperationalError } from '../../src/lib/errors.ts'
 import { createSeededRandom } from '../framework/seeded-random.ts'
-import { readNormalizedCpuMs } from './cpu-budget.ts'
+import { readNormalizedCpuMs } from '../framework/cpu-budget.ts'
 
 const SEED = Number(process.env['FUZZ_SEED'] ?? 1)
 const SECONDS = Number(process.env['FUZZ_SECONDS'] ?? 4)

@@ -11,7 +11,7 @@ import { runToCompletion } from '../../src/lib/steps.ts'
 import { CRD_SCHEMAS } from '../../src/manifests/crd-schemas.generated.ts'
 import type { StructuralSchema } from '../../src/manifests/prune-and-default.ts'
 import { NAMESPACE } from '../framework/builders/model/kube-objects.ts'
-import { readNormalizedCpuMs } from './cpu-budget.ts'
+import { readNormalizedCpuMs } from '../framework/cpu-budget.ts'
 
 const LENGTH = 50_000
 /**

@@ -13,7 +13,7 @@ import {
   type RouterDiscoveryMessage,
 } from '../../src/net/router-advertisement.ts'
 import { createSeededRandom } from '../framework/seeded-random.ts'
-import { readNormalizedCpuMs } from './cpu-budget.ts'
+import { readNormalizedCpuMs } from '../framework/cpu-budget.ts'
 
 const RUNS = Number(process.env['FUZZ_RUNS'] ?? '60000')
 /** Maximum size of a message that the socket delivers. */

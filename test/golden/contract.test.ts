@@ -7,7 +7,7 @@ import assert from 'node:assert/strict'
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { parseJsonLossless, runSimulate } from './run-simulate.ts'
+import { parseJsonLossless, runSimulate } from '../framework/run-simulate.ts'
 
 process.chdir(join(import.meta.dirname, 'contract'))
 

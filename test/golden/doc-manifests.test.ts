@@ -12,7 +12,7 @@ import { after, test } from 'node:test'
 import { runCheck } from '../../src/cli/check/main.ts'
 import { splitSentences } from '../../src/lib/sentences.ts'
 import { getNestedField, getNestedList } from '../../src/lib/unstructured.ts'
-import { listRepoFiles, readRepoFile } from '../conventions/repo-files.ts'
+import { listRepoFiles, readRepoFile } from '../framework/repo-files.ts'
 import { parseCodeBlocks } from '../framework/markdown-blocks.ts'
 
 const OUR_API_VERSION = /^apiVersion: "?(?:\w+\.)?metallb\.io\//m

@@ -6,7 +6,7 @@
  */
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { parseJsonLossless } from './run-simulate.ts'
+import { parseJsonLossless } from '../framework/run-simulate.ts'
 
 const CASE_DIR = join(import.meta.dirname, 'by-rule')
 

@@ -18,8 +18,8 @@ import {
   formatPeerYaml,
   formatPoolYaml,
   formatServiceYaml,
-} from './manifest-builders.ts'
-import { parseJsonLossless, runSimulate } from './run-simulate.ts'
+} from '../framework/builders/manifest-builders.ts'
+import { parseJsonLossless, runSimulate } from '../framework/run-simulate.ts'
 import { GUARANTEES_TESTED_ELSEWHERE, SIMULATE_GUARANTEES } from './simulate-guarantees.ts'
 
 const directory = mkdtempSync(join(tmpdir(), 'metallb-by-hand-'))

@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { after, test } from 'node:test'
 import * as fc from 'fast-check'
 import { parseDocument } from 'yaml'
-import { parseJsonLossless, runSimulate } from './run-simulate.ts'
+import { parseJsonLossless, runSimulate } from '../framework/run-simulate.ts'
 
 const CONTRACT = join(import.meta.dirname, 'contract')
 const scratch = mkdtempSync(join(tmpdir(), 'metallb-golden-'))

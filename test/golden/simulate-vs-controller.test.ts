@@ -15,7 +15,7 @@ import { systemClock } from '../../src/lib/clock.ts'
 import type { KubeObject } from '../../src/lib/kube-object.ts'
 import { createLog } from '../../src/lib/log.ts'
 import { MemoryApiServer } from '../framework/fake/memory-api-server.ts'
-import { runSimulate } from './run-simulate.ts'
+import { runSimulate } from '../framework/run-simulate.ts'
 
 const scratch = mkdtempSync(join(tmpdir(), 'metallb-golden-'))
 after(() => rmSync(scratch, { recursive: true }))

@@ -15,7 +15,7 @@ import { rankL2Candidates } from '../../src/plan/l2-election.ts'
 import { FailoverFixture } from '../framework/netns/failover-fixture.ts'
 import { eventually } from '../framework/netns/poll.ts'
 import { BirdRouter } from '../framework/routers/bird.ts'
-import { buildBgpAdvertisement, buildBgpPeerManifest } from '../integration/interop/bgp-manifest-builders.ts'
+import { buildBgpAdvertisement, buildBgpPeerManifest } from '../framework/interop/bgp-manifest-builders.ts'
 
 const IPV4 = '198.18.0.1'
 const IPV6 = '2001:db8:1::1'

@@ -6,8 +6,8 @@
 import '../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { runLifecycle } from '../e2e/lifecycle/runner.ts'
-import { FULL_ROUND_COUNT } from '../e2e/lifecycle/schedule.ts'
+import { runLifecycle } from '../framework/lifecycle/runner.ts'
+import { FULL_ROUND_COUNT } from '../framework/lifecycle/schedule.ts'
 
 const SEED = process.env['LIFECYCLE_SEED'] ?? '1'
 const IS_BALANCED = process.env['LIFECYCLE_BALANCING'] === '1'

@@ -7,19 +7,19 @@
 import '../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
 import { before, type TestContext, test } from 'node:test'
-import { assertFlowsSurvive } from '../integration/apiserver/load-balancing/assertions.ts'
-import type { FlowClient } from '../integration/apiserver/load-balancing/client.ts'
-import type { FlowTarget } from '../integration/apiserver/load-balancing/client-process.ts'
-import { type BalancingCluster, createBalancingCluster } from '../integration/apiserver/load-balancing/cluster.ts'
+import { assertFlowsSurvive } from '../framework/load-balancing/assertions.ts'
+import type { FlowClient } from '../framework/load-balancing/client.ts'
+import type { FlowTarget } from '../framework/load-balancing/client-process.ts'
+import { type BalancingCluster, createBalancingCluster } from '../framework/load-balancing/cluster.ts'
 import {
   addAddresses,
   addTable,
   formatAddresses,
   runIn,
   SUBNETS,
-} from '../integration/apiserver/load-balancing/network.ts'
-import { type TestService, Workload } from '../integration/apiserver/load-balancing/workload.ts'
-import { buildSegment, sendRawPackets, TCP_FLAGS } from '../integration/netns/conn-forwarding-forged-packets.ts'
+} from '../framework/load-balancing/network.ts'
+import { type TestService, Workload } from '../framework/load-balancing/workload.ts'
+import { buildSegment, sendRawPackets, TCP_FLAGS } from '../framework/nftables/conn-forwarding-forged-packets.ts'
 
 /** The number of long TCP connections that `assertFlowsSurvive` keeps open to each Service. */
 const LONG_CONNECTIONS = 100

@@ -12,8 +12,8 @@ import { DATA_PATH_PROBE_ANNOTATION } from '../../src/findings/data-path-result.
 import { runIp } from '../framework/netns/network-namespace.ts'
 import { waitUntil } from '../framework/netns/poll.ts'
 import { createSeededRandom } from '../framework/seeded-random.ts'
-import { assertEvenLoad, assertFlowsSurvive } from '../integration/apiserver/load-balancing/assertions.ts'
-import { type BalancingCluster, createBalancingCluster } from '../integration/apiserver/load-balancing/cluster.ts'
+import { assertEvenLoad, assertFlowsSurvive } from '../framework/load-balancing/assertions.ts'
+import { type BalancingCluster, createBalancingCluster } from '../framework/load-balancing/cluster.ts'
 import {
   addAddresses,
   addTable,
@@ -22,9 +22,9 @@ import {
   runIn,
   SUBNETS,
   setEcmpHashFields,
-} from '../integration/apiserver/load-balancing/network.ts'
-import type { BalancingNode } from '../integration/apiserver/load-balancing/node.ts'
-import { type TestService, Workload } from '../integration/apiserver/load-balancing/workload.ts'
+} from '../framework/load-balancing/network.ts'
+import type { BalancingNode } from '../framework/load-balancing/node.ts'
+import { type TestService, Workload } from '../framework/load-balancing/workload.ts'
 
 const SEED = Number(process.env['LOAD_BALANCING_SEED'] ?? 1)
 /** The Pods also count invalid packets, and late ones of earlier tests. */

@@ -16,7 +16,7 @@ import { parse } from 'yaml'
 import manifest from '../../package.json' with { type: 'json' }
 import { NPM_TARBALL } from '../../tools/build/package-cli.ts'
 import { formatArchiveName, getHostPlatform } from '../../tools/release/krew-manifest.ts'
-import { extractCommands } from '../conventions/doc-commands.ts'
+import { extractCommands } from '../framework/doc-commands.ts'
 import { getNestedField } from '../framework/apiserver/nested-field.ts'
 import { buildE2eCluster, type E2eCluster } from '../framework/cluster/e2e-cluster.ts'
 import { E2E_TIMEOUT_MS } from '../framework/cluster/e2e-fixture.ts'

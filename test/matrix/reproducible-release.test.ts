@@ -6,7 +6,7 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
-import { ROOT } from '../conventions/repo-files.ts'
+import { ROOT } from '../framework/repo-files.ts'
 
 const scratch = mkdtempSync(join(tmpdir(), 'metallb-reproducible-'))
 after(() => rmSync(scratch, { recursive: true }))

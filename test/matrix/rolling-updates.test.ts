@@ -10,8 +10,8 @@ import {
   type ConnectionForwardingFixture,
   createConnectionForwardingFixture,
   rollOutHelmValue,
-} from '../e2e/connections-fixture.ts'
-import { assertRollingUpdates, measureRollingUpdates } from '../e2e/rolling-updates.ts'
+} from '../framework/connections/connections-fixture.ts'
+import { assertRollingUpdates, measureRollingUpdates } from '../framework/connections/rolling-updates.ts'
 
 const UPDATES = Number(process.env['ROLLING_UPDATES'] ?? 20)
 

@@ -16,7 +16,7 @@ import { fetchChartPrograms } from '../framework/netns/chart-programs.ts'
 import { mountControlKeys } from '../framework/netns/control-port.ts'
 import { renderBalancerConfig } from '../framework/netns/haproxy.ts'
 import { BALANCER, DNS, FLEET } from './chart-fleet-values.ts'
-import { renderParentChart } from './parent-chart.ts'
+import { renderParentChart } from '../framework/parent-chart.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
 

@@ -11,7 +11,7 @@ import { after, before, test } from 'node:test'
 import { promisify } from 'node:util'
 import { type Browser, type BrowserContextOptions, chromium, type Page } from 'playwright-core'
 import { getPageUrl, isPage } from '../../site/pages.ts'
-import { listRepoFiles, ROOT, readRepoFile } from '../conventions/repo-files.ts'
+import { listRepoFiles, ROOT, readRepoFile } from '../framework/repo-files.ts'
 
 const SITE = 'http://docs.test/fork'
 const REPOSITORY = 'https://example.org/owner/fork'

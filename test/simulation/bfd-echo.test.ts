@@ -2,7 +2,7 @@
 /** Tests the BFD Echo function (RFC 5880 §6.4) between two simulated routers: packet rates and failure detection. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { ADDRESS_A, ADDRESS_B, buildBfdConfig, killRouter, startBfdPair } from './bfd-fixture.ts'
+import { ADDRESS_A, ADDRESS_B, buildBfdConfig, killRouter, startBfdPair } from '../framework/fake/bfd-fixture.ts'
 
 const ECHO = { echoMs: 20 }
 const NO_ECHO = 'down peer: BFD: no echo packet returned for 60 ms (Echo Function Failed)'

@@ -16,7 +16,7 @@ import {
   killRouter,
   SimBfdRouter,
   startBfdPair,
-} from './bfd-fixture.ts'
+} from '../framework/fake/bfd-fixture.ts'
 
 const DETECTION_EXPIRED = 'down peer: BFD: no packet received for 300 ms (Control Detection Time Expired)'
 

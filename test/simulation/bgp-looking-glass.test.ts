@@ -16,7 +16,7 @@ import { BgpDebugLog } from '../../src/speaker/bgp/debug-log.ts'
 import { registerPeerMetrics } from '../../src/speaker/bgp/metrics.ts'
 import type { BgpPeerStats } from '../../src/speaker/bgp/peer-stats.ts'
 import { buildPeersResponse } from '../../src/speaker/bgp/peers-response.ts'
-import { BgpSpeakerSimulation, buildPeerConfig, SimBgpRouter } from './bgp-speaker-fixture.ts'
+import { BgpSpeakerSimulation, buildPeerConfig, SimBgpRouter } from '../framework/fake/bgp-speaker-fixture.ts'
 
 const NODE = '10.0.0.11'
 const TOR = '10.0.0.1'

@@ -15,7 +15,7 @@ import {
   SimBgpNode,
   SimBgpRouter,
   withDialBlocked,
-} from './bgp-speaker-fixture.ts'
+} from '../framework/fake/bgp-speaker-fixture.ts'
 
 const NODE = '10.0.0.1'
 const PREFIX_A = '203.0.113.1/32'

@@ -13,7 +13,7 @@ import {
   buildPeerRoutes,
   SimBgpNode,
   withDialBlocked,
-} from './bgp-speaker-fixture.ts'
+} from '../framework/fake/bgp-speaker-fixture.ts'
 
 const NODE = '10.0.0.1'
 const OTHER = '10.0.0.2'

@@ -17,7 +17,7 @@ import {
   SimBgpRouter,
   type SimRouterSession,
   withDialBlocked,
-} from './bgp-speaker-fixture.ts'
+} from '../framework/fake/bgp-speaker-fixture.ts'
 
 const NODE = '10.0.0.1'
 const NAMES = ['tor0', 'tor1', 'tor2'] as const

@@ -15,7 +15,7 @@ import {
   getHostPrefix,
   SimBgpNode,
   SimBgpRouter,
-} from './bgp-speaker-fixture.ts'
+} from '../framework/fake/bgp-speaker-fixture.ts'
 
 const NODE = '10.0.0.1'
 const ROUTER = '10.0.1.1'

@@ -9,7 +9,7 @@ import {
   buildHostnameSelector,
   buildPoolObject,
 } from '../framework/builders/model/kube-objects.ts'
-import type { SimRouterSession } from './bgp-speaker-fixture.ts'
+import type { SimRouterSession } from '../framework/fake/bgp-speaker-fixture.ts'
 import {
   buildServiceObjects,
   LOCAL_ASN,
@@ -17,7 +17,7 @@ import {
   NODE_IPV6,
   SERVICE_PREFIX,
   startConnectedNode,
-} from './peering-fixture.ts'
+} from '../framework/fake/peering-fixture.ts'
 
 const IPV6_OBJECTS = [buildPoolObject('v6', ['fd11::/120']), ...buildServiceObjects('six', ['fd11::7'])]
 const getRouteAttributes = (tor: SimRouterSession, prefix = SERVICE_PREFIX) => tor.routes.get(prefix)?.attributes

@@ -20,7 +20,7 @@ import {
   SPINE_ADDRESS,
   startConnectedNode,
   TOR_ADDRESS,
-} from './peering-fixture.ts'
+} from '../framework/fake/peering-fixture.ts'
 
 test("a change of the local Node's labels opens and closes the session of a BGPPeer with nodeSelectors", async () => {
   const sim = new PeeringSimulation(buildTorPeer({ nodeSelectors: [{ matchLabels: { rack: 'a' } }] }))

@@ -16,7 +16,7 @@ import {
   SPINE_ADDRESS,
   startConnectedNode,
   TOR_ADDRESS,
-} from './peering-fixture.ts'
+} from '../framework/fake/peering-fixture.ts'
 
 const FOREIGN_CONNECTION = {
   local: { address: NODE_IPV4, port: 50_000 },

@@ -11,8 +11,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { buildBfdProfile, buildHostnameSelector, summarizeProblem } from '../framework/builders/model/kube-objects.ts'
-import { buildBfdConfig } from './bfd-fixture.ts'
-import type { SimRouterSession } from './bgp-speaker-fixture.ts'
+import { buildBfdConfig } from '../framework/fake/bfd-fixture.ts'
+import type { SimRouterSession } from '../framework/fake/bgp-speaker-fixture.ts'
 import {
   buildSpinePeer,
   buildTorPeer,
@@ -23,7 +23,7 @@ import {
   SPINE_ADDRESS,
   startConnectedNode,
   TOR_ADDRESS,
-} from './peering-fixture.ts'
+} from '../framework/fake/peering-fixture.ts'
 
 /** Reads the effect of a field, either from the router's side of the session or from the node's dial options. */
 type Observer = (tor: SimRouterSession, node: PeeringNode) => unknown

@@ -15,7 +15,7 @@ import {
   SERVICE_PREFIX,
   SPINE_ADDRESS,
   TOR_ADDRESS,
-} from './peering-fixture.ts'
+} from '../framework/fake/peering-fixture.ts'
 
 test('a speaker becomes ready when every BGP session is established and has its routes', async () => {
   const sim = new PeeringSimulation(buildTorPeer(), buildSpinePeer())

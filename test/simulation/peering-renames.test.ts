@@ -19,7 +19,7 @@ import {
   SERVICE_PREFIX,
   SPINE_ADDRESS,
   startConnectedNode,
-} from './peering-fixture.ts'
+} from '../framework/fake/peering-fixture.ts'
 
 const buildRenamedPeer = (spec: object = {}) => withReplacesAnnotation(buildTorPeer(spec, 'rack'), 'tor')
 

@@ -8,7 +8,7 @@ import {
   frameBgpMessage,
   prependBgpMarker,
   TWO_OCTET_AS_OPTIONS,
-} from '../../../test/fuzz/bgp-vectors.ts'
+} from '../../../test/framework/builders/bgp/bgp-vectors.ts'
 import { type Ip, parseIp } from '../../net/ip.ts'
 import { decodeHex, encodeHex } from '../../net/mac-and-hex.ts'
 import { type Cidr, parseCidr } from '../../net/prefix.ts'

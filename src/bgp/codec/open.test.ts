@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { FOUR_OCTET_AS_OPTIONS, frameBgpMessage } from '../../../test/fuzz/bgp-vectors.ts'
+import { FOUR_OCTET_AS_OPTIONS, frameBgpMessage } from '../../../test/framework/builders/bgp/bgp-vectors.ts'
 import { decodeHex, encodeHex } from '../../net/mac-and-hex.ts'
 import { decodeBgpMessage, encodeBgpMessage } from './codec.ts'
 import type { BgpCapability, OpenMessage } from './message-types.ts'

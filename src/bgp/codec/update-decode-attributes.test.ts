@@ -11,7 +11,7 @@ import {
   ORIGIN,
   runUpdateCases,
 } from '../../../test/framework/builders/bgp/update-decode-fixture.ts'
-import { IBGP_OPTIONS, TWO_OCTET_AS_OPTIONS } from '../../../test/fuzz/bgp-vectors.ts'
+import { IBGP_OPTIONS, TWO_OCTET_AS_OPTIONS } from '../../../test/framework/builders/bgp/bgp-vectors.ts'
 
 runUpdateCases([
   { name: 'valid attributes', attributes: BASE, outcome: 'fine +192.0.2.0/24' },

@@ -16,7 +16,7 @@ import {
   FOUR_OCTET_AS_OPTIONS,
   frameBgpMessage,
   IBGP_OPTIONS,
-} from '../../../test/fuzz/bgp-vectors.ts'
+} from '../../../test/framework/builders/bgp/bgp-vectors.ts'
 import { formatIp } from '../../net/ip.ts'
 import { decodeHex, encodeHex } from '../../net/mac-and-hex.ts'
 import { decodeBgpMessage } from './codec.ts'

@@ -16,8 +16,8 @@ import {
   formatPeerYaml,
   formatPoolYaml,
   formatServiceYaml,
-} from '../../../test/golden/manifest-builders.ts'
-import { parseSimulateArgs } from '../../../test/golden/run-simulate.ts'
+} from '../../../test/framework/builders/manifest-builders.ts'
+import { parseSimulateArgs } from '../../../test/framework/run-simulate.ts'
 import { SERVICES } from '../../kube/api-resources.ts'
 import { runSimulate } from '../simulate/main.ts'
 import { runCheck } from './main.ts'

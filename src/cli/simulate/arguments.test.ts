@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { CommanderError } from 'commander'
-import { parseSimulateArgs } from '../../../test/golden/run-simulate.ts'
+import { parseSimulateArgs } from '../../../test/framework/run-simulate.ts'
 import { OperationalError } from '../../lib/errors.ts'
 import { parseSimulateArguments } from './arguments.ts'
 

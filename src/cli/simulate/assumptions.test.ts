@@ -11,8 +11,8 @@ import {
   formatNodeYaml,
   formatPoolYaml,
   formatServiceYaml,
-} from '../../../test/golden/manifest-builders.ts'
-import { parseSimulateArgs } from '../../../test/golden/run-simulate.ts'
+} from '../../../test/framework/builders/manifest-builders.ts'
+import { parseSimulateArgs } from '../../../test/framework/run-simulate.ts'
 import { RESERVATION_ANNOTATION } from '../../model/pool/reservation.ts'
 import { runCheck } from '../check/main.ts'
 import type { Assumption } from './assumptions.ts'

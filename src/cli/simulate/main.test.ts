@@ -13,7 +13,7 @@ import {
   buildPoolObject,
 } from '../../../test/framework/builders/model/kube-objects.ts'
 import { METALLB_MAIN } from '../../../test/framework/metallb-main.ts'
-import { parseSimulateArgs } from '../../../test/golden/run-simulate.ts'
+import { parseSimulateArgs } from '../../../test/framework/run-simulate.ts'
 import { runSimulate } from './main.ts'
 
 const CONTRACT_DIR = join(import.meta.dirname, '../../../test/golden/contract')

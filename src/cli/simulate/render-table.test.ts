@@ -13,8 +13,8 @@ import {
   formatPeerYaml,
   formatPoolYaml,
   formatServiceYaml,
-} from '../../../test/golden/manifest-builders.ts'
-import { parseSimulateArgs } from '../../../test/golden/run-simulate.ts'
+} from '../../../test/framework/builders/manifest-builders.ts'
+import { parseSimulateArgs } from '../../../test/framework/run-simulate.ts'
 import { runSimulate } from './main.ts'
 
 const CONTRACT_DIR = join(import.meta.dirname, '../../../test/golden/contract')

@@ -9,7 +9,7 @@ import {
   NAMESPACE,
 } from '../../../test/framework/builders/model/kube-objects.ts'
 import { SimClock } from '../../../test/framework/fake/clock.ts'
-import { ETH0 } from '../../../test/simulation/peering-fixture.ts'
+import { ETH0 } from '../../../test/framework/fake/peering-fixture.ts'
 import { sleep } from '../../lib/clock.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
 import { loadConfig } from '../../model/config/load-config.ts'

@@ -6,7 +6,7 @@ import {
   buildPoolObject,
   loadTestConfig,
 } from '../../../test/framework/builders/model/kube-objects.ts'
-import { ETH0 } from '../../../test/simulation/peering-fixture.ts'
+import { ETH0 } from '../../../test/framework/fake/peering-fixture.ts'
 import { MAX_REPORTED_INTERFACE_ADDRESSES } from '../../model/node/node-network.ts'
 import { listInterfaceAddresses } from './interface-addresses.ts'
 

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { buildNodeObject, buildPoolObject, NAMESPACE } from '../../../test/framework/builders/model/kube-objects.ts'
-import { ETH0 } from '../../../test/simulation/peering-fixture.ts'
+import { ETH0 } from '../../../test/framework/fake/peering-fixture.ts'
 import { buildExcludedAddresses } from '../../ipam/infrastructure-addresses.ts'
 import { loadConfig } from '../../model/config/load-config.ts'
 import { parseCidr } from '../../net/prefix.ts'

@@ -8,7 +8,7 @@ import {
   MAX_OUTAGE_FAILED_PERCENT,
   OUTAGE_WINDOW_MS,
   selectOpenAt,
-} from './connections.ts'
+} from '../../framework/connections/connections.ts'
 import {
   buildDuplicatesFigure,
   buildLostQueriesFigure,

@@ -11,7 +11,7 @@ import { once } from 'node:events'
 import { get } from 'node:http'
 import { connect, type Socket } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { ANSWER_TIMEOUT_MS, type ConnectionRecord, parsePath } from './connections.ts'
+import { ANSWER_TIMEOUT_MS, type ConnectionRecord, parsePath } from '../../framework/connections/connections.ts'
 import type { QueryRecord, SessionRecord } from './queries.ts'
 
 /** The connections to `ip` are recorded as the series `name`. */

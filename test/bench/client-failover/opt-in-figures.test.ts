@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { exceedsThreshold } from '../report.ts'
-import type { ConnectionRecord } from './connections.ts'
+import type { ConnectionRecord } from '../../framework/connections/connections.ts'
 import { buildOptInFigures, INGRESS_SERIES, type OptInEventResult } from './opt-in-figures.ts'
 import type { Variant } from './variants.ts'
 

@@ -4,7 +4,7 @@
  * observed is NaN, which exceeds any bound.
  */
 import type { Measurement } from '../measurement.ts'
-import { type ConnectionRecord, selectOpenAt } from './connections.ts'
+import { type ConnectionRecord, selectOpenAt } from '../../framework/connections/connections.ts'
 import { buildSlowOrFailedFigure, getReturnLimits, markAsReturn } from './outage-figures.ts'
 import type { SessionRecord } from './queries.ts'
 import { hasAgent, hasOptInValues, type Variant } from './variants.ts'

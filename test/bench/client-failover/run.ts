@@ -12,7 +12,7 @@ import { describeRun } from '../describe-run.ts'
 import { exceedsThreshold, formatReport } from '../report.ts'
 import { BGP } from './bgp.ts'
 import { type BenchCluster, createBenchCluster, installChart, rollSpeakers } from './cluster.ts'
-import { formatTimeSeries } from './connections.ts'
+import { formatTimeSeries } from '../../framework/connections/connections.ts'
 import {
   buildFigures,
   buildVariantFigures,

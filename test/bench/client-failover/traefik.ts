@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { join } from 'node:path'
-import { retry } from '../../e2e/lifecycle/fixture.ts'
+import { retry } from '../../framework/lifecycle/fixture.ts'
 import type { Manifest } from '../../framework/apiserver/api-client.ts'
 import { findDynamicLoader, PAUSE_IMAGE, WEB_IMAGE } from '../../framework/cluster/images.ts'
 import { type BenchCluster, ECHO_PORT } from './cluster.ts'

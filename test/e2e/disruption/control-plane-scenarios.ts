@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { buildService } from '../../framework/apiserver/object-builders.ts'
-import { listAssignedAddresses, waitForAddress } from '../../integration/apiserver/controller/controller-fixture.ts'
+import { listAssignedAddresses, waitForAddress } from '../../framework/apiserver/controller-fixture.ts'
 import type { FailureFixture } from './failure-fixture.ts'
 import { restartSpeaker } from './speaker-scenarios.ts'
 

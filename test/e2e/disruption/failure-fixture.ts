@@ -33,8 +33,8 @@ import {
   UPLINK_ROUTER_CONFIGS,
 } from '../../framework/netns/uplink-router-config.ts'
 import { waitForNextHops } from '../../framework/netns/wait-for-bgp.ts'
-import { waitForAddress } from '../../integration/apiserver/controller/controller-fixture.ts'
-import { ArpProber } from '../../integration/netns/arp-prober.ts'
+import { waitForAddress } from '../../framework/apiserver/controller-fixture.ts'
+import { ArpProber } from '../../framework/netns/arp-prober.ts'
 
 export const NODES = ['node-1', 'node-2', 'node-3'] as const
 export type NodeName = (typeof NODES)[number]

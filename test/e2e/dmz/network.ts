@@ -18,7 +18,7 @@ import { disableChecksumOffload } from '../../framework/netns/checksum-offload.t
 import { formatEcmpHashSysctls } from '../../framework/netns/ecmp-hash.ts'
 import type { NetnsHost } from '../../framework/netns/netns-host.ts'
 import { run } from '../../framework/netns/run-command.ts'
-import { buildRouterHostPlan } from '../router-hosts.ts'
+import { buildRouterHostPlan } from '../../framework/routers/router-hosts.ts'
 
 export const DMZ_GATEWAYS = ['203.0.113.1', '2001:db8:d::1'] as const
 

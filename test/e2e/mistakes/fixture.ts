@@ -15,7 +15,7 @@ import { eventually } from '../../framework/netns/poll.ts'
 import { getSandboxDirectory } from '../../framework/netns/sandbox.ts'
 import { BirdRouter } from '../../framework/routers/bird.ts'
 import { renderBirdConfig } from '../../framework/routers/bird-config.ts'
-import { BIRD_ECMP_CONFIG, buildRouterHostPlan } from '../router-hosts.ts'
+import { BIRD_ECMP_CONFIG, buildRouterHostPlan } from '../../framework/routers/router-hosts.ts'
 
 const ROOT = join(import.meta.dirname, '../../..')
 /** Holds one file per test case, with its commands and their complete output. */

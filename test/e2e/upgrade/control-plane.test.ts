@@ -5,7 +5,7 @@ import assert from 'node:assert/strict'
 import { existsSync } from 'node:fs'
 import { test } from 'node:test'
 import { getReleasedPath } from '../../framework/released-version.ts'
-import { type SpeakerOptions, Subnet } from '../../integration/netns/control-plane-fixture.ts'
+import { type SpeakerOptions, Subnet } from '../../framework/netns/control-plane-fixture.ts'
 
 const CURRENT: SpeakerOptions = {}
 const RELEASED: SpeakerOptions = {

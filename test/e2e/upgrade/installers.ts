@@ -8,7 +8,7 @@ import { CHART_UNDER_TEST, VALUES_ON } from '../../framework/cluster/chart-under
 import type { E2eCluster } from '../../framework/cluster/e2e-cluster.ts'
 import { METALLB_NAMESPACE_ARGS, runKubectl, writeTempYaml } from '../../framework/cluster/e2e-fixture.ts'
 import { getReleasedPath } from '../../framework/released-version.ts'
-import { runHelm } from '../connections-fixture.ts'
+import { runHelm } from '../../framework/connections/connections-fixture.ts'
 
 /** A way to install the project, always with the nftables agent and the fleet controller. No step waits for Pods. */
 export type Installer = Readonly<{

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# Together with the objects of ../connections-fixture.ts, these make the released version store each of its formats.
+# Together with the objects of ../../framework/connections/connections-fixture.ts, these make the released version store each of its formats.
 apiVersion: metallb.io/v1beta1
 kind: IPAddressPool
 metadata: {name: kept, namespace: metallb-system}

@@ -29,7 +29,7 @@ import {
 import { eventually } from '../../framework/netns/poll.ts'
 import { run } from '../../framework/netns/run-command.ts'
 import { getReleasedPath } from '../../framework/released-version.ts'
-import { waitForArpReplyState } from '../../integration/apiserver/speaker/arp-client.ts'
+import { waitForArpReplyState } from '../../framework/netns/arp-client.ts'
 
 const NODE_IP = '192.0.2.11'
 const SERVICE_IP = '192.0.2.100'

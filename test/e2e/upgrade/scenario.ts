@@ -15,7 +15,7 @@ import { CURRENT_COMMIT } from '../../framework/current-build.ts'
 import { eventually } from '../../framework/netns/poll.ts'
 import { run } from '../../framework/netns/run-command.ts'
 import { getReleasedPath } from '../../framework/released-version.ts'
-import { type ConnectionForwardingFixture, createConnectionForwardingFixture } from '../connections-fixture.ts'
+import { type ConnectionForwardingFixture, createConnectionForwardingFixture } from '../../framework/connections/connections-fixture.ts'
 import { type Installer, RELEASED_TAG, waitForRollout } from './installers.ts'
 import {
   assertContains,

@@ -11,9 +11,9 @@ import type { E2eCluster } from '../../framework/cluster/e2e-cluster.ts'
 import { METALLB_NAMESPACE_ARGS, runKubectl, waitForLoadBalancerIp } from '../../framework/cluster/e2e-fixture.ts'
 import { eventually } from '../../framework/netns/poll.ts'
 import { renderBirdConfig } from '../../framework/routers/bird-config.ts'
-import { CLIENT_IP } from '../client-router.ts'
-import type { ConnectionForwardingFixture } from '../connections-fixture.ts'
-import { BIRD_ECMP_CONFIG } from '../router-hosts.ts'
+import { CLIENT_IP } from '../../framework/connections/client-router.ts'
+import type { ConnectionForwardingFixture } from '../../framework/connections/connections-fixture.ts'
+import { BIRD_ECMP_CONFIG } from '../../framework/routers/router-hosts.ts'
 
 /** The parts of the stored objects that no rollout may lose, by `RESOURCE/NAME`. */
 export type StoredState = Readonly<Record<string, unknown>>

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Reads the steps that a documentation page tells its reader to take, and compares the output that it shows with the
- * output of a run. test/e2e/doc-page-runner.ts runs the steps.
+ * output of a run. test/framework/tutorials/doc-page-runner.ts runs the steps.
  *
  * - A `console` block has commands after a prompt, each followed by its output. The prompt `$ ` stands for the reader's
  *   workstation, and `NAME$ ` for another host. In the output, a line `...` stands for any number of lines.

@@ -96,8 +96,8 @@ const REQUIREMENTS: readonly SandboxRequirement[] = [
       process.env['ARGO_CD_BINARIES'] = build('tools/third-party/install-argo-cd')
     },
   },
-  { files: 'matrix/quickstart.*', prepare: () => import('../../matrix/prepare-quickstart.ts') },
-  { files: 'matrix/release.*', prepare: () => import('../../matrix/prepare-release.ts') },
+  { files: 'matrix/quickstart.*', prepare: () => import('../cluster/prepare-quickstart.ts') },
+  { files: 'matrix/release.*', prepare: () => import('../cluster/prepare-release.ts') },
 ]
 
 /** Returns the requirements of a test file, in the order in which they are to be prepared. */

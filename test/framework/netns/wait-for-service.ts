@@ -9,7 +9,7 @@ import {
   diagnoseKubeProxy,
   diagnoseRequestPath,
   diagnoseResponder,
-} from '../../../demo/diagnose-failure.ts'
+} from './diagnose-failure.ts'
 import type { BackendResponse } from './backend-pods.ts'
 import { type DemoFixture, findNodeByMac } from './demo-fixture.ts'
 import { DEFAULT_TIMEOUT_MS, pollUntil } from './poll.ts'

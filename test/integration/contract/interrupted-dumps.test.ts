@@ -17,7 +17,7 @@ import { startLinkMonitor } from '../../../src/os/link-monitor.ts'
 import { LoggedProcess } from '../../framework/netns/logged-process.ts'
 import { waitUntil } from '../../framework/netns/poll.ts'
 import { getSandboxDirectory } from '../../framework/netns/sandbox.ts'
-import { AGENT_BINARY, mustParseIp } from '../netns/conn-forwarding-fixture.ts'
+import { AGENT_BINARY, mustParseIp } from '../../framework/nftables/conn-forwarding-fixture.ts'
 
 const RTM_GETLINK = 18
 const RTM_GETADDR = 22

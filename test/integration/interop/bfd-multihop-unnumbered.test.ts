@@ -14,7 +14,7 @@ import {
   buildRouterBfdConfig,
   NODE_ASN,
   ROUTER_ASN,
-} from './bfd-config-builders.ts'
+} from '../../framework/interop/bfd-config-builders.ts'
 import {
   addDropRules,
   fetchRouterBfdStatus,
@@ -26,15 +26,15 @@ import {
   type SpeakerLogEntry,
   waitForLogEvent,
   waitForStableBfd,
-} from './bfd-fixture.ts'
-import { BgpFixture } from './bgp-fixture.ts'
+} from '../../framework/interop/bfd-fixture.ts'
+import { BgpFixture } from '../../framework/interop/bgp-fixture.ts'
 import {
   buildAddressPool,
   buildBgpAdvertisement,
   buildBgpPeerManifest,
   buildNode,
   buildServiceWithEndpoint,
-} from './bgp-manifest-builders.ts'
+} from '../../framework/interop/bgp-manifest-builders.ts'
 
 const MULTIHOP = 'udp dport 4784'
 const DETECTION_TIMEOUT_MESSAGE = /no packet received for 600 ms/

@@ -13,16 +13,16 @@ import {
   buildRouterBfdConfig,
   NODE_ASN,
   ROUTER_ASN,
-} from './bfd-config-builders.ts'
-import { isBgpAndBfdUp, type SpeakerPeerStatus, waitForSpeakerPeer } from './bfd-fixture.ts'
-import { BgpFixture } from './bgp-fixture.ts'
+} from '../../framework/interop/bfd-config-builders.ts'
+import { isBgpAndBfdUp, type SpeakerPeerStatus, waitForSpeakerPeer } from '../../framework/interop/bfd-fixture.ts'
+import { BgpFixture } from '../../framework/interop/bgp-fixture.ts'
 import {
   buildAddressPool,
   buildBgpAdvertisement,
   buildBgpPeerManifest,
   buildNode,
   buildServiceWithEndpoint,
-} from './bgp-manifest-builders.ts'
+} from '../../framework/interop/bgp-manifest-builders.ts'
 
 const LAUNCHER = join(import.meta.dirname, '../../../bin/metallb')
 const fixture = await BgpFixture.build(['dhcp6', 'cloud', 'port'].flatMap((name) => [name, `${name}-r`]))

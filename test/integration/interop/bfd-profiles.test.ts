@@ -19,7 +19,7 @@ import {
   buildRouterBfdConfig,
   NODE_ASN,
   ROUTER_ASN,
-} from './bfd-config-builders.ts'
+} from '../../framework/interop/bfd-config-builders.ts'
 import {
   addDropRules,
   fetchRouterBfdStatus,
@@ -32,8 +32,8 @@ import {
   type SpeakerPeerStatus,
   waitForLogEvent,
   waitForSpeakerPeer,
-} from './bfd-fixture.ts'
-import { BgpFixture } from './bgp-fixture.ts'
+} from '../../framework/interop/bfd-fixture.ts'
+import { BgpFixture } from '../../framework/interop/bgp-fixture.ts'
 import {
   buildAddressPool,
   buildBgpAdvertisement,
@@ -41,7 +41,7 @@ import {
   buildNode,
   buildServiceWithEndpoint,
   type Manifest,
-} from './bgp-manifest-builders.ts'
+} from '../../framework/interop/bgp-manifest-builders.ts'
 
 type ProfileCase = Readonly<{ name: string; kind: RouterKind; profile: object; bfd?: RouterBfdConfig; ipv6?: boolean }>
 

@@ -15,7 +15,7 @@ import {
   buildRouterBfdConfig,
   NODE_ASN,
   ROUTER_ASN,
-} from './bfd-config-builders.ts'
+} from '../../framework/interop/bfd-config-builders.ts'
 import {
   addDropRules,
   fetchRouterBfdStatus,
@@ -28,15 +28,15 @@ import {
   setHostLinkState,
   waitForLogEvent,
   waitForStableBfd,
-} from './bfd-fixture.ts'
-import { BgpFixture } from './bgp-fixture.ts'
+} from '../../framework/interop/bfd-fixture.ts'
+import { BgpFixture } from '../../framework/interop/bgp-fixture.ts'
 import {
   buildAddressPool,
   buildBgpAdvertisement,
   buildBgpPeerManifest,
   buildNode,
   buildServiceWithEndpoint,
-} from './bgp-manifest-builders.ts'
+} from '../../framework/interop/bgp-manifest-builders.ts'
 
 const INTERVAL_MS = 200
 /**

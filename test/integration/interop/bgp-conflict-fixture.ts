@@ -9,16 +9,16 @@ import { mention } from '../../framework/mention.ts'
 import { pollUntil, SLOW_POLLING } from '../../framework/netns/poll.ts'
 import { BirdRouter } from '../../framework/routers/bird.ts'
 import type { TestRouter } from '../../framework/routers/router.ts'
-import { NODE_ASN, ROUTER_ASN } from './bfd-config-builders.ts'
-import { fetchSpeakerPeer, readPeerLogEntries, type SpeakerPeerStatus, waitForSpeakerPeer } from './bfd-fixture.ts'
-import type { BgpFixture } from './bgp-fixture.ts'
+import { NODE_ASN, ROUTER_ASN } from '../../framework/interop/bfd-config-builders.ts'
+import { fetchSpeakerPeer, readPeerLogEntries, type SpeakerPeerStatus, waitForSpeakerPeer } from '../../framework/interop/bfd-fixture.ts'
+import type { BgpFixture } from '../../framework/interop/bgp-fixture.ts'
 import {
   buildAddressPool,
   buildBgpAdvertisement,
   buildBgpPeerManifest,
   buildNode,
   buildServiceWithEndpoint,
-} from './bgp-manifest-builders.ts'
+} from '../../framework/interop/bgp-manifest-builders.ts'
 
 export const POD_NETWORK = '10.244.1.0/24'
 export const SERVICE_ROUTE = '198.51.100.1/32'

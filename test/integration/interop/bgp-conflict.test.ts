@@ -3,7 +3,7 @@
 import '../../framework/netns/enter-sandbox.ts'
 import { test } from 'node:test'
 import { assertSpeakerYields } from './bgp-conflict-fixture.ts'
-import { BgpFixture } from './bgp-fixture.ts'
+import { BgpFixture } from '../../framework/interop/bgp-fixture.ts'
 
 const fixture = await BgpFixture.build(['node', 'node-r'])
 

@@ -9,7 +9,7 @@ import { pollUntil, SLOW_POLLING } from '../../framework/netns/poll.ts'
 import { run } from '../../framework/netns/run-command.ts'
 import { FrrRouter } from '../../framework/routers/frr.ts'
 import type { RouterNeighborConfig, TestRouter } from '../../framework/routers/router.ts'
-import { BgpFixture } from './bgp-fixture.ts'
+import { BgpFixture } from '../../framework/interop/bgp-fixture.ts'
 import {
   buildAddressPool,
   buildBgpAdvertisement,
@@ -17,7 +17,7 @@ import {
   buildNode,
   buildServiceWithEndpoint,
   type Manifest,
-} from './bgp-manifest-builders.ts'
+} from '../../framework/interop/bgp-manifest-builders.ts'
 
 export const NODES = ['node-1', 'node-2', 'node-3'] as const
 export const SERVICE_ADDRESS = '198.51.100.1'

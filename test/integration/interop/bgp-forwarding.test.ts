@@ -14,7 +14,7 @@ import type { BackendResponse } from '../../framework/netns/backend-pods.ts'
 import { EthernetTap } from '../../framework/netns/network-namespace.ts'
 import { pollUntil, SLOW_POLLING } from '../../framework/netns/poll.ts'
 import { buildIcmpv6Frame } from '../contract/router-discovery-fixture.ts'
-import { fetchSpeakerPeers, readPeerLogEntries } from './bfd-fixture.ts'
+import { fetchSpeakerPeers, readPeerLogEntries } from '../../framework/interop/bfd-fixture.ts'
 import {
   buildForwardingManifests,
   buildForwardingTopology,

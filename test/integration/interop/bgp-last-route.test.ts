@@ -6,14 +6,14 @@ import { test } from 'node:test'
 import { eventually } from '../../framework/netns/poll.ts'
 import { formatBirdProtocolName } from '../../framework/routers/bird-config.ts'
 import type { TestRouter } from '../../framework/routers/router.ts'
-import { BgpFixture } from './bgp-fixture.ts'
+import { BgpFixture } from '../../framework/interop/bgp-fixture.ts'
 import {
   buildAddressPool,
   buildBgpAdvertisement,
   buildBgpPeerManifest,
   buildNode,
   buildServiceWithEndpoint,
-} from './bgp-manifest-builders.ts'
+} from '../../framework/interop/bgp-manifest-builders.ts'
 
 const [NODE_ASN, ROUTER_ASN] = [64_500, 64_501]
 const NODES = ['node-a', 'node-b']

@@ -8,7 +8,7 @@ import { pollUntil, SLOW_POLLING } from '../../framework/netns/poll.ts'
 import { run } from '../../framework/netns/run-command.ts'
 import { getSandboxDirectory } from '../../framework/netns/sandbox.ts'
 import type { RouterSessionState } from '../../framework/routers/router.ts'
-import { BgpFixture } from './bgp-fixture.ts'
+import { BgpFixture } from '../../framework/interop/bgp-fixture.ts'
 import {
   type ExpectedSessionResult,
   GRACEFUL_RESTART_OPEN_HEX,
@@ -26,7 +26,7 @@ import {
   buildBgpPeerManifest,
   buildNode,
   buildServiceWithEndpoint,
-} from './bgp-manifest-builders.ts'
+} from '../../framework/interop/bgp-manifest-builders.ts'
 
 const LAUNCHER = join(import.meta.dirname, '../../../bin/metallb')
 const FIRST_PORT = 2000

@@ -3,14 +3,14 @@
 import type { LoggedProcess } from '../../framework/netns/logged-process.ts'
 import { pollUntil, SLOW_POLLING } from '../../framework/netns/poll.ts'
 import type { ReceivedRoute, RouterKind, RouterSessionState, TestRouter } from '../../framework/routers/router.ts'
-import type { BgpFixture } from './bgp-fixture.ts'
+import type { BgpFixture } from '../../framework/interop/bgp-fixture.ts'
 import {
   buildAddressPool,
   buildBgpAdvertisement,
   buildBgpPeerManifest,
   buildNode,
   buildServiceWithEndpoint,
-} from './bgp-manifest-builders.ts'
+} from '../../framework/interop/bgp-manifest-builders.ts'
 
 /** Short, yet long enough for a loaded machine. */
 const HOLD_TIME_S = 6

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { suite, test } from 'node:test'
 import { pollUntil, SLOW_POLLING } from '../../framework/netns/poll.ts'
 import type { ReceivedRoute, RouterKind, TestRouter } from '../../framework/routers/router.ts'
-import { BgpFixture } from './bgp-fixture.ts'
+import { BgpFixture } from '../../framework/interop/bgp-fixture.ts'
 import {
   buildAddressPool,
   buildBgpAdvertisement,
@@ -12,7 +12,7 @@ import {
   buildNode,
   buildPasswordSecret,
   buildServiceWithEndpoint,
-} from './bgp-manifest-builders.ts'
+} from '../../framework/interop/bgp-manifest-builders.ts'
 import {
   BGP_SESSION_CASES,
   type BgpSessionCase,

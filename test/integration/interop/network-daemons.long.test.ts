@@ -14,7 +14,7 @@ import { generateServiceAddresses } from '../../framework/netns/failover-manifes
 import type { LoggedProcess } from '../../framework/netns/logged-process.ts'
 import { createFailoverFixture } from '../netns/failover-setup.ts'
 import { createL2ProbeFixture, listProbeWarnings } from '../netns/l2-probe-fixture.ts'
-import { buildBgpPeerManifest } from './bgp-manifest-builders.ts'
+import { buildBgpPeerManifest } from '../../framework/interop/bgp-manifest-builders.ts'
 import {
   probeFrom,
   startDhcpcd,

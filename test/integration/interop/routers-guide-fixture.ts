@@ -15,14 +15,14 @@ import { run } from '../../framework/netns/run-command.ts'
 import { getSandboxDirectory } from '../../framework/netns/sandbox.ts'
 import { BirdRouter } from '../../framework/routers/bird.ts'
 import { FrrRouter } from '../../framework/routers/frr.ts'
-import { BgpFixture } from './bgp-fixture.ts'
+import { BgpFixture } from '../../framework/interop/bgp-fixture.ts'
 import {
   buildBgpAdvertisement,
   buildBgpPeerManifest,
   buildNode,
   buildServiceWithEndpoint,
   type Manifest,
-} from './bgp-manifest-builders.ts'
+} from '../../framework/interop/bgp-manifest-builders.ts'
 
 const ROOT = join(import.meta.dirname, '../../..')
 export const NODES = ['node-1', 'node-2'] as const

@@ -6,7 +6,7 @@ import { test } from 'node:test'
 import { replaceOrFail } from '../../framework/builders/replace-or-fail.ts'
 import { pollUntil, SLOW_POLLING } from '../../framework/netns/poll.ts'
 import { run } from '../../framework/netns/run-command.ts'
-import { buildServiceWithEndpoint } from './bgp-manifest-builders.ts'
+import { buildServiceWithEndpoint } from '../../framework/interop/bgp-manifest-builders.ts'
 import {
   fetchPeers,
   fixture,

@@ -19,9 +19,9 @@ import { BirdRouter } from '../../framework/routers/bird.ts'
 import { formatBirdProtocolName } from '../../framework/routers/bird-config.ts'
 import { FrrRouter, supportsRestartInListenRange } from '../../framework/routers/frr.ts'
 import type { ReceivedRoute } from '../../framework/routers/router.ts'
-import { waitForSpeakerPeer } from './bfd-fixture.ts'
-import { BgpFixture } from './bgp-fixture.ts'
-import { buildNode, buildServiceWithEndpoint, type Manifest } from './bgp-manifest-builders.ts'
+import { waitForSpeakerPeer } from '../../framework/interop/bfd-fixture.ts'
+import { BgpFixture } from '../../framework/interop/bgp-fixture.ts'
+import { buildNode, buildServiceWithEndpoint, type Manifest } from '../../framework/interop/bgp-manifest-builders.ts'
 
 const ROOT = join(import.meta.dirname, '../../..')
 const GUIDE = readFileSync(join(ROOT, 'docs/guides/shared-bgp-session.md'), 'utf8')

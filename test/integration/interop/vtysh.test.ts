@@ -10,15 +10,15 @@ import { test } from 'node:test'
 import { eventually, pollUntil, SLOW_POLLING } from '../../framework/netns/poll.ts'
 import { getSandboxDirectory } from '../../framework/netns/sandbox.ts'
 import { FrrRouter } from '../../framework/routers/frr.ts'
-import { isBgpAndBfdUp, waitForSpeakerPeer } from './bfd-fixture.ts'
-import { BgpFixture } from './bgp-fixture.ts'
+import { isBgpAndBfdUp, waitForSpeakerPeer } from '../../framework/interop/bfd-fixture.ts'
+import { BgpFixture } from '../../framework/interop/bgp-fixture.ts'
 import {
   buildAddressPool,
   buildBgpAdvertisement,
   buildBgpPeerManifest,
   buildNode,
   buildServiceWithEndpoint,
-} from './bgp-manifest-builders.ts'
+} from '../../framework/interop/bgp-manifest-builders.ts'
 
 /** The working session is iBGP, so its routes have a local preference. The eBGP peer's address is unreachable. */
 const [ASN, ANOTHER_ASN] = [64_500, 64_501]

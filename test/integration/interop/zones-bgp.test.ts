@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { pollUntil, SLOW_POLLING } from '../../framework/netns/poll.ts'
 import type { RouterNeighborConfig, TestRouter } from '../../framework/routers/router.ts'
-import { BgpFixture } from './bgp-fixture.ts'
+import { BgpFixture } from '../../framework/interop/bgp-fixture.ts'
 
 const ROOT = join(import.meta.dirname, '../../..')
 const [NODE_ASN, ROUTER_ASN] = [64_500, 64_501]

@@ -18,8 +18,8 @@ import { waitForObject } from '../../framework/apiserver/wait-for-objects.ts'
 import { mention } from '../../framework/mention.ts'
 import { runIp } from '../../framework/netns/network-namespace.ts'
 import { pollUntil } from '../../framework/netns/poll.ts'
-import { getIngressIp, SERVICES_PATH } from '../apiserver/controller/controller-fixture.ts'
-import { MemberlistFixture, NODE_NAMES } from '../apiserver/speaker/speaker-memberlist-fixture.ts'
+import { getIngressIp, SERVICES_PATH } from '../../framework/apiserver/controller-fixture.ts'
+import { MemberlistFixture, NODE_NAMES } from '../../framework/apiserver/speaker-memberlist-fixture.ts'
 
 const STATES = '/apis/metallb.io/v1beta1/namespaces/metallb-system/configurationstates'
 const TIMEOUT_MS = 30_000

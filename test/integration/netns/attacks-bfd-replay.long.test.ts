@@ -9,7 +9,7 @@ import { test } from 'node:test'
 import { monotonicMs } from '../../framework/netns/arp-claim-log.ts'
 import { FAST_DETECTOR_FLAG, type FailoverFixture } from '../../framework/netns/failover-fixture.ts'
 import { sleep } from '../../framework/netns/network-namespace.ts'
-import type { ArpProber } from './arp-prober.ts'
+import type { ArpProber } from '../../framework/netns/arp-prober.ts'
 import { createFailoverFixture, createSecretDirectory, startArpProber } from './failover-setup.ts'
 import {
   type CapturedDatagram,

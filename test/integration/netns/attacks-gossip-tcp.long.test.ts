@@ -10,7 +10,7 @@ import { monotonicMs } from '../../framework/netns/arp-claim-log.ts'
 import type { FailoverFixture } from '../../framework/netns/failover-fixture.ts'
 import { generateServiceAddresses } from '../../framework/netns/failover-manifests.ts'
 import { sleep } from '../../framework/netns/network-namespace.ts'
-import { normalizeCpuMs } from '../../fuzz/cpu-budget.ts'
+import { normalizeCpuMs } from '../../framework/cpu-budget.ts'
 import { assertSoleOwner, createFailoverFixture, createSecretDirectory, startArpProber } from './failover-setup.ts'
 
 /** A typical memory limit for a speaker Pod. CPU is not the constraint under test. */

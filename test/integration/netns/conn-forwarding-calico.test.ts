@@ -15,7 +15,7 @@ import {
   SERVICE_IPS,
   stopForwardingFixture,
   waitForCondition,
-} from './conn-forwarding-fixture.ts'
+} from '../../framework/nftables/conn-forwarding-fixture.ts'
 
 const agents = await buildForwardingNetwork()
 after(stopForwardingFixture)

@@ -26,7 +26,7 @@ import {
   stopForwardingFixture,
   TIMEOUT_MS,
   waitForCondition,
-} from './conn-forwarding-fixture.ts'
+} from '../../framework/nftables/conn-forwarding-fixture.ts'
 import {
   addTraffic,
   assertCountersMatchCapture,

@@ -30,8 +30,8 @@ import {
   stopForwardingFixture,
   TIMEOUT_MS,
   waitForCondition,
-} from './conn-forwarding-fixture.ts'
-import { buildStraySegments, sendRawPackets } from './conn-forwarding-forged-packets.ts'
+} from '../../framework/nftables/conn-forwarding-fixture.ts'
+import { buildStraySegments, sendRawPackets } from '../../framework/nftables/conn-forwarding-forged-packets.ts'
 
 const agents = await buildForwardingNetwork(process.env['METALLB_LINK_KINDS']?.split(','))
 const [first, second, third] = agents

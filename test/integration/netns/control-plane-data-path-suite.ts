@@ -2,7 +2,7 @@
 /** Tests the rules that the nftables agent writes for the API server's VIP. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { FAMILIES, type Host, Subnet, TABLE } from './control-plane-fixture.ts'
+import { FAMILIES, type Host, Subnet, TABLE } from '../../framework/netns/control-plane-fixture.ts'
 
 async function assertVipIsNotLocal({ vip }: Subnet, node: Host): Promise<void> {
   assert.equal(await node.run(`ip address show to ${vip}; ip route show table all ${vip}`), '')

@@ -6,7 +6,7 @@ import { existsSync } from 'node:fs'
 import { suite, test } from 'node:test'
 import { CONTROL_PLANE_PORTS } from '../../../src/model/node/control-plane.ts'
 import { mention } from '../../framework/mention.ts'
-import { FAMILIES, type Host, KEY, Subnet, startPair } from './control-plane-fixture.ts'
+import { FAMILIES, type Host, KEY, Subnet, startPair } from '../../framework/netns/control-plane-fixture.ts'
 
 const OTHER_KEY = { key: 'the key of another cluster' }
 

@@ -7,13 +7,13 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { pollUntil, SLOW_POLLING } from '../../framework/netns/poll.ts'
 import { run } from '../../framework/netns/run-command.ts'
-import { BgpFixture } from '../interop/bgp-fixture.ts'
+import { BgpFixture } from '../../framework/interop/bgp-fixture.ts'
 import {
   buildBgpAdvertisement,
   buildBgpPeerManifest,
   buildNode,
   buildServiceWithEndpoint,
-} from '../interop/bgp-manifest-builders.ts'
+} from '../../framework/interop/bgp-manifest-builders.ts'
 
 const ROOT = join(import.meta.dirname, '../../..')
 const ADDRESS = '192.168.1.240'

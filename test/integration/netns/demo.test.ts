@@ -8,7 +8,7 @@ import { existsSync } from 'node:fs'
 import { test } from 'node:test'
 import { ROOTLESS_DEMO_STEPS } from '../../../demo/scenario.ts'
 import { DROP_CAPABILITIES } from '../../framework/netns/sandbox.ts'
-import { type DemoLaunchOptions, DemoProcess, parseStepResults, waitForCondition } from './demo-process.ts'
+import { type DemoLaunchOptions, DemoProcess, parseStepResults, waitForCondition } from '../../framework/netns/demo-process.ts'
 
 /**
  * Returns a command prefix that stands in for a machine without unprivileged user namespaces. Its AppArmor sysctl has

@@ -11,7 +11,7 @@ import {
   type SpeakerLaunchOptions,
 } from '../../framework/netns/failover-fixture.ts'
 import { getSandboxDirectory } from '../../framework/netns/sandbox.ts'
-import { ArpProber } from './arp-prober.ts'
+import { ArpProber } from '../../framework/netns/arp-prober.ts'
 
 const cleanUps: (() => Promise<void>)[] = []
 afterEach(async () => {

@@ -7,7 +7,7 @@ import { mention } from '../../framework/mention.ts'
 import { monotonicMs } from '../../framework/netns/arp-claim-log.ts'
 import { getSandboxDirectory } from '../../framework/netns/sandbox.ts'
 import { waitForServiceAddress } from '../../framework/netns/wait-for-service.ts'
-import type { ArpProber } from './arp-prober.ts'
+import type { ArpProber } from '../../framework/netns/arp-prober.ts'
 import { HealthCheckFixture } from './health-fixture.ts'
 
 const directory = getSandboxDirectory()

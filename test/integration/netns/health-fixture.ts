@@ -13,7 +13,7 @@ import { LoggedProcess } from '../../framework/netns/logged-process.ts'
 import { applyManifestFile } from '../../framework/netns/manifest-directory.ts'
 import type { NetnsHost } from '../../framework/netns/netns-host.ts'
 import { readFileIfExists } from '../../framework/netns/read-file-if-exists.ts'
-import { ArpProber } from './arp-prober.ts'
+import { ArpProber } from '../../framework/netns/arp-prober.ts'
 
 const ROOT = join(import.meta.dirname, '../../..')
 const EXAMPLE_SERVICE = join(ROOT, 'examples/basics-health/service.yaml')

@@ -22,7 +22,7 @@ import {
   SERVICE_IPS,
   stopForwardingFixture,
   waitForCondition,
-} from './conn-forwarding-fixture.ts'
+} from '../../framework/nftables/conn-forwarding-fixture.ts'
 
 const DIRECTORY = getSandboxDirectory() ?? ''
 const MANIFESTS = join(DIRECTORY, 'manifests')

@@ -34,14 +34,14 @@ import {
   stopForwardingFixture,
   TIMEOUT_MS,
   waitForCondition,
-} from './conn-forwarding-fixture.ts'
+} from '../../framework/nftables/conn-forwarding-fixture.ts'
 import {
   buildSegment,
   buildStraySegments,
   sendRawPackets,
   startFlood,
   TCP_FLAGS,
-} from './conn-forwarding-forged-packets.ts'
+} from '../../framework/nftables/conn-forwarding-forged-packets.ts'
 
 const UDP_PORT = 443
 const CLIENT_IPS = ['198.51.100.7', 'fd01::7']

@@ -11,16 +11,16 @@ import type { LoggedProcess } from '../../framework/netns/logged-process.ts'
 import { pollUntil, SLOW_POLLING } from '../../framework/netns/poll.ts'
 import { run } from '../../framework/netns/run-command.ts'
 import type { ReceivedRoute, TestRouter } from '../../framework/routers/router.ts'
-import { buildBfdProfile, buildBfdTimers, buildRouterBfdConfig } from '../interop/bfd-config-builders.ts'
-import { setHostLinkState, waitForStableBfd } from '../interop/bfd-fixture.ts'
-import { BgpFixture } from '../interop/bgp-fixture.ts'
+import { buildBfdProfile, buildBfdTimers, buildRouterBfdConfig } from '../../framework/interop/bfd-config-builders.ts'
+import { setHostLinkState, waitForStableBfd } from '../../framework/interop/bfd-fixture.ts'
+import { BgpFixture } from '../../framework/interop/bgp-fixture.ts'
 import {
   buildAddressPool,
   buildBgpAdvertisement,
   buildBgpPeerManifest,
   buildNode,
   buildServiceWithEndpoint,
-} from '../interop/bgp-manifest-builders.ts'
+} from '../../framework/interop/bgp-manifest-builders.ts'
 
 const ADDRESS = '198.51.100.1'
 const INTERVAL_MS = 200

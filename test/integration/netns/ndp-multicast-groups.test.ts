@@ -17,7 +17,7 @@ import {
   sleep,
 } from '../../framework/netns/network-namespace.ts'
 import { waitUntil } from '../../framework/netns/poll.ts'
-import { normalizeCpuMs } from '../../fuzz/cpu-budget.ts'
+import { normalizeCpuMs } from '../../framework/cpu-budget.ts'
 
 const cleanUps: (() => unknown)[] = []
 afterEach(async () => {

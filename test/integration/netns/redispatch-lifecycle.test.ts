@@ -14,7 +14,7 @@ import {
   runIpBatch,
   SERVICE_IPS,
   TIMEOUT_MS,
-} from './conn-forwarding-fixture.ts'
+} from '../../framework/nftables/conn-forwarding-fixture.ts'
 import {
   addTable,
   buildChain,
@@ -27,7 +27,7 @@ import {
   RedispatchNode,
   runOnNode,
   sendFlows,
-} from './redispatch-fixture.ts'
+} from '../../framework/nftables/redispatch-fixture.ts'
 
 const [IPV4, IPV6] = SERVICE_IPS
 const REMOVAL_DELAY_MS = 1000

@@ -20,7 +20,7 @@ import {
   stopForwardingFixture,
   TIMEOUT_MS,
   waitForCondition,
-} from './conn-forwarding-fixture.ts'
+} from '../../framework/nftables/conn-forwarding-fixture.ts'
 import {
   announceFromNode,
   assertHostConnects,
@@ -43,7 +43,7 @@ import {
   readRoutingState,
   requestDatagram,
   runShell,
-} from './return-path-rules-fixture.ts'
+} from '../../framework/nftables/return-path-rules-fixture.ts'
 
 type Agents = Readonly<{ agent: ReturnPathAgent; otherAgent: ReturnPathAgent; binary: string }>
 type Setup = Readonly<{ name: string; gateway: GatewaySpec; filter: number; hasAddress: boolean }>

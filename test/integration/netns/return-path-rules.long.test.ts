@@ -3,7 +3,7 @@
 import '../../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { applyNftScript, buildSanitizedAgent, listNftObjects, waitForCondition } from './conn-forwarding-fixture.ts'
+import { applyNftScript, buildSanitizedAgent, listNftObjects, waitForCondition } from '../../framework/nftables/conn-forwarding-fixture.ts'
 import {
   assertRepliesUseDefaultRoute,
   assertTcpWorks,
@@ -12,7 +12,7 @@ import {
   PORTS,
   readRoutingState,
   runShell,
-} from './return-path-rules-fixture.ts'
+} from '../../framework/nftables/return-path-rules-fixture.ts'
 import {
   assertEndpointsWork,
   COMMON_SETUPS,

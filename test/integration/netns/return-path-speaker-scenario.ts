@@ -28,7 +28,7 @@ import {
   stopForwardingFixture,
   TIMEOUT_MS,
   waitForCondition,
-} from './conn-forwarding-fixture.ts'
+} from '../../framework/nftables/conn-forwarding-fixture.ts'
 
 const LAUNCHER = join(import.meta.dirname, '../../../bin/metallb')
 const DIRECTORY = getSandboxDirectory() ?? ''

@@ -8,7 +8,7 @@ import type { ServiceTraffic } from '../../../src/features/traffic/speaker/traff
 import { TRAFFIC_COUNTERS } from '../../../src/nftables-agent/traffic-protocol.ts'
 import { pollUntil } from '../../framework/netns/poll.ts'
 import { run } from '../../framework/netns/run-command.ts'
-import { buildNetnsCommand, startOnHost, TIMEOUT_MS } from './conn-forwarding-fixture.ts'
+import { buildNetnsCommand, startOnHost, TIMEOUT_MS } from '../../framework/nftables/conn-forwarding-fixture.ts'
 
 export type Traffic = Omit<ServiceTraffic, 'service'>
 

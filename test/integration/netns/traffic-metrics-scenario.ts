@@ -38,8 +38,8 @@ import {
   stopForwardingFixture,
   TIMEOUT_MS,
   waitForCondition,
-} from './conn-forwarding-fixture.ts'
-import { buildSctpInit, buildSegment, sendRawPackets, TCP_FLAGS } from './conn-forwarding-forged-packets.ts'
+} from '../../framework/nftables/conn-forwarding-fixture.ts'
+import { buildSctpInit, buildSegment, sendRawPackets, TCP_FLAGS } from '../../framework/nftables/conn-forwarding-forged-packets.ts'
 import {
   addTraffic,
   assertCountersMatchCapture,

@@ -8,7 +8,7 @@ import { monotonicMs } from '../../framework/netns/arp-claim-log.ts'
 import type { FailoverFixture } from '../../framework/netns/failover-fixture.ts'
 import { pollUntil } from '../../framework/netns/poll.ts'
 import { readServiceStatus } from '../../framework/netns/read-service-status.ts'
-import type { ArpProber } from './arp-prober.ts'
+import type { ArpProber } from '../../framework/netns/arp-prober.ts'
 import { createFailoverFixture, startArpProber } from './failover-setup.ts'
 
 const ROOT = join(import.meta.dirname, '../../..')

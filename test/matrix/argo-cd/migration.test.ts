@@ -5,21 +5,21 @@ import assert from 'node:assert/strict'
 import { cpSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, before, test } from 'node:test'
-import { DocPageRunner, type ReaderShell } from '../../e2e/doc-page-runner.ts'
-import { createReaderShell } from '../../e2e/start-fixture.ts'
+import { DocPageRunner, type ReaderShell } from '../../framework/tutorials/doc-page-runner.ts'
+import { createReaderShell } from '../../framework/tutorials/start-fixture.ts'
 import {
   createMigrationFixture,
   createUpstreamChart,
   type MigrationFixture,
   waitForNextHops,
-} from '../../e2e/take-over-fixture.ts'
+} from '../../framework/take-over/take-over-fixture.ts'
 import {
   assertRevert,
   assertTakeOver,
   installMetallb,
   type PreservedState,
   printDebugInfo,
-} from '../../e2e/take-over-steps.ts'
+} from '../../framework/take-over/take-over-steps.ts'
 import { E2E_TIMEOUT_MS } from '../../framework/cluster/e2e-fixture.ts'
 import { waitUntil } from '../../framework/netns/poll.ts'
 import { EXAMPLE, startArgoCd, syncWithPruning, waitForSync } from './argo-cd-fixture.ts'

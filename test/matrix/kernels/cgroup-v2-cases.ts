@@ -12,7 +12,7 @@ import { createCgroup, removeCgroups } from '../../framework/cluster/host-isolat
 import { mention } from '../../framework/mention.ts'
 import { eventually, waitUntil } from '../../framework/netns/poll.ts'
 import { getRunId } from '../../framework/netns/run-directory.ts'
-import { DemoProcess } from '../../integration/netns/demo-process.ts'
+import { DemoProcess } from '../../framework/netns/demo-process.ts'
 import type { PodReport } from './cgroup-v2-pod.ts'
 
 const ROOT = '/sys/fs/cgroup'

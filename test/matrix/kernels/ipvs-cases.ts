@@ -9,8 +9,8 @@ import { before, test } from 'node:test'
 import { electL2OwnerNode } from '../../../src/plan/l2-election.ts'
 import { applyManifests } from '../../framework/apiserver/apply-manifests.ts'
 import { buildPool, buildService } from '../../framework/apiserver/object-builders.ts'
-import { FlowClient } from '../../integration/apiserver/load-balancing/client.ts'
-import { formatAddresses, runIn, SUBNETS } from '../../integration/apiserver/load-balancing/network.ts'
+import { FlowClient } from '../../framework/load-balancing/client.ts'
+import { formatAddresses, runIn, SUBNETS } from '../../framework/load-balancing/network.ts'
 import {
   cutPower,
   formatLogTails,

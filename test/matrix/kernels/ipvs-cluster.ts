@@ -23,11 +23,11 @@ import {
   formatNodeAddresses,
   POD_CIDRS,
   runIn,
-} from '../../integration/apiserver/load-balancing/network.ts'
+} from '../../framework/load-balancing/network.ts'
 import {
   buildSpeakerPod,
   SPEAKER_LABEL_SELECTOR,
-} from '../../integration/apiserver/speaker/speaker-memberlist-fixture.ts'
+} from '../../framework/apiserver/speaker-memberlist-fixture.ts'
 
 type Speaker = Readonly<{ pod: Manifest; process: LoggedProcess; runDirectory: string }>
 
@@ -121,7 +121,7 @@ function start(name: string, command: readonly string[], host?: string): LoggedP
 
 async function startWorkloadPod(node: number): Promise<void> {
   const [name, [ip]] = [`web-${node}`, formatAddresses(node, 1)]
-  const program = join(ROOT, 'test/integration/apiserver/load-balancing/pods.ts')
+  const program = join(ROOT, 'test/framework/load-balancing/pods.ts')
   const child = start(`node-${node}-pod`, [process.execPath, program, `${name}=${ip}`], `pods-${node}`)
   await child.waitForLog('ready', POLLING.timeoutMs)
 

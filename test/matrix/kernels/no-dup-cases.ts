@@ -8,7 +8,7 @@ import {
   mustParseIp,
   stopForwardingFixture,
   waitForCondition,
-} from '../../integration/netns/conn-forwarding-fixture.ts'
+} from '../../framework/nftables/conn-forwarding-fixture.ts'
 import {
   assertOnLinkClientWorks,
   assertTcpWorks,
@@ -21,7 +21,7 @@ import {
   ReturnPathAgent,
   requestDatagram,
   routeServices,
-} from '../../integration/netns/return-path-rules-fixture.ts'
+} from '../../framework/nftables/return-path-rules-fixture.ts'
 
 await buildReturnPathNetwork()
 const agent = new ReturnPathAgent(1, AGENT_BINARY)

@@ -3,8 +3,8 @@
 import '../../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
 import { after, test } from 'node:test'
-import { runIpBatch, SERVICE_IPS } from '../../integration/netns/conn-forwarding-fixture.ts'
-import { listRedirectTargets, NODE, RedispatchNode, sendFlows } from '../../integration/netns/redispatch-fixture.ts'
+import { runIpBatch, SERVICE_IPS } from '../../framework/nftables/conn-forwarding-fixture.ts'
+import { listRedirectTargets, NODE, RedispatchNode, sendFlows } from '../../framework/nftables/redispatch-fixture.ts'
 
 const node = await RedispatchNode.start('bond')
 after(() => node.stop())

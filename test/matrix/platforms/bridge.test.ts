@@ -22,9 +22,9 @@ import { mention } from '../../framework/mention.ts'
 import { LoggedProcess } from '../../framework/netns/logged-process.ts'
 import { pollUntil } from '../../framework/netns/poll.ts'
 import { run } from '../../framework/netns/run-command.ts'
-import { createControllerPod, PORTS, routeServiceTo, runCli } from '../../integration/apiserver/cli/live-api-fixture.ts'
-import { NAMESPACE_FLAGS, startDefaultController } from '../../integration/apiserver/controller/controller-fixture.ts'
-import { MemberlistFixture, NODE_NAMES } from '../../integration/apiserver/speaker/speaker-memberlist-fixture.ts'
+import { createControllerPod, PORTS, routeServiceTo, runCli } from '../../framework/apiserver/live-api-fixture.ts'
+import { NAMESPACE_FLAGS, startDefaultController } from '../../framework/apiserver/controller-fixture.ts'
+import { MemberlistFixture, NODE_NAMES } from '../../framework/apiserver/speaker-memberlist-fixture.ts'
 
 const TIMEOUT_MS = 180_000
 const isOwnedByNode1 = (ip: string) => rankL2Candidates({ candidates: NODE_NAMES, ads: [], ip })[0] === 'node-1'

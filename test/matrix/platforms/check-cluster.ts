@@ -16,7 +16,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 import type { DoctorResponse } from '../../../src/diagnostics/run-doctor-checks.ts'
 import { needsAttention } from '../../../src/findings/finding.ts'
-import { isListedAsNotChecked } from '../../e2e/lifecycle/doctor-oracle.ts'
+import { isListedAsNotChecked } from '../../framework/lifecycle/doctor-oracle.ts'
 import { waitUntil } from '../../framework/netns/poll.ts'
 import { run } from '../../framework/netns/run-command.ts'
 

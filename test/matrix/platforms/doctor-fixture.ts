@@ -20,8 +20,8 @@ import { mention } from '../../framework/mention.ts'
 import { LoggedProcess } from '../../framework/netns/logged-process.ts'
 import { pollUntil } from '../../framework/netns/poll.ts'
 import { run } from '../../framework/netns/run-command.ts'
-import { NAMESPACE_FLAGS, startDefaultController } from '../../integration/apiserver/controller/controller-fixture.ts'
-import { MemberlistFixture, NODE_NAMES } from '../../integration/apiserver/speaker/speaker-memberlist-fixture.ts'
+import { NAMESPACE_FLAGS, startDefaultController } from '../../framework/apiserver/controller-fixture.ts'
+import { MemberlistFixture, NODE_NAMES } from '../../framework/apiserver/speaker-memberlist-fixture.ts'
 
 /** Port 80 of `address` leads to port 8080 of the Pod, which has the label `app: NAME` and also listens on port 80. */
 export type TestService = Readonly<{ name: string; address: string; podIp: string; policy: 'Cluster' | 'Local' }>

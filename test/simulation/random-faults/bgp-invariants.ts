@@ -6,7 +6,7 @@
 import assert from 'node:assert/strict'
 import { isDeepStrictEqual } from 'node:util'
 import { MAX_IDLE_HOLD_MS } from '../../../src/bgp/timers.ts'
-import { GRACEFUL_SHUTDOWN_COMMUNITY, NODE_IPV4, NODE_IPV6 } from '../peering-fixture.ts'
+import { GRACEFUL_SHUTDOWN_COMMUNITY, NODE_IPV4, NODE_IPV6 } from '../../framework/fake/peering-fixture.ts'
 import type { BgpCluster } from './bgp-cluster.ts'
 import { RESTART_SECONDS, type RouterName, type ServiceConfig } from './bgp-config.ts'
 import type { EffectivePeer } from './bgp-oracle.ts'

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { ETH0 } from '../../../../test/simulation/peering-fixture.ts'
+import { ETH0 } from '../../../../test/framework/fake/peering-fixture.ts'
 import { systemClock } from '../../../lib/clock.ts'
 import { NodeSubnetIndex } from '../../../plan/node-subnet-index.ts'
 import { explainOnDemandL2ProbeResult } from '../on-demand-result.ts'

@@ -5,7 +5,7 @@ import { test } from 'node:test'
 import { decodeBgpMessage } from '../../../../src/bgp/codec/codec.ts'
 import type { BgpMessage, CodecOptions, MalformedMessage } from '../../../../src/bgp/codec/message-types.ts'
 import { formatCidr } from '../../../../src/net/prefix.ts'
-import { buildUpdateFromHex, FOUR_OCTET_AS_OPTIONS } from '../../../fuzz/bgp-vectors.ts'
+import { buildUpdateFromHex, FOUR_OCTET_AS_OPTIONS } from './bgp-vectors.ts'
 
 export const ORIGIN = '40 01 01 00'
 export const AS_PATH = '40 02 06 0201 0000fbf6'

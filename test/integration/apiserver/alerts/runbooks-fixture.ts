@@ -5,7 +5,7 @@
  */
 import { existsSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
-import { extractCommands } from '../../../conventions/doc-commands.ts'
+import { extractCommands } from '../../../framework/doc-commands.ts'
 import { type MetallbProcess } from '../../../framework/apiserver/metallb-process.ts'
 import { createScratchDirectory } from '../../../framework/apiserver/scratch-directory.ts'
 import type { GuideClusterFixture } from '../guides/guide-fixture.ts'

@@ -29,7 +29,7 @@ import {
 import { waitForObject } from '../../../framework/apiserver/wait-for-objects.ts'
 import { runCommandLine } from '../../../framework/fake/cli-command-line.ts'
 import { FakeCommandContext } from '../../../framework/fake/cli-context.ts'
-import { startLeader, waitForAddress } from '../controller/controller-fixture.ts'
+import { startLeader, waitForAddress } from '../../../framework/apiserver/controller-fixture.ts'
 
 /**
  * The users in the order of their privileges. The tenant has the role `view` in namespace `default`. `on-call` is an

@@ -14,8 +14,8 @@ import type { MetallbProcess } from '../../../framework/apiserver/metallb-proces
 import { buildEndpointSlice, buildMetallbObject, buildService } from '../../../framework/apiserver/object-builders.ts'
 import { mention } from '../../../framework/mention.ts'
 import { pollUntil } from '../../../framework/netns/poll.ts'
-import { startLeader, waitForAddress } from '../controller/controller-fixture.ts'
-import { MemberlistFixture } from '../speaker/speaker-memberlist-fixture.ts'
+import { startLeader, waitForAddress } from '../../../framework/apiserver/controller-fixture.ts'
+import { MemberlistFixture } from '../../../framework/apiserver/speaker-memberlist-fixture.ts'
 
 const TIMEOUT_MS = 60_000
 let fixture: MemberlistFixture

@@ -28,7 +28,7 @@ import {
 import { createScratchDirectory } from '../../../framework/apiserver/scratch-directory.ts'
 import { mention } from '../../../framework/mention.ts'
 import { eventually } from '../../../framework/netns/poll.ts'
-import { getIngressIp, SERVICES_PATH } from '../controller/controller-fixture.ts'
+import { getIngressIp, SERVICES_PATH } from '../../../framework/apiserver/controller-fixture.ts'
 import {
   ControllerPod,
   createPodNetwork,

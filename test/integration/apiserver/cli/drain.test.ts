@@ -15,8 +15,8 @@ import { applyManifests } from '../../../framework/apiserver/apply-manifests.ts'
 import { buildEndpointSlice, buildService } from '../../../framework/apiserver/object-builders.ts'
 import { waitForObject } from '../../../framework/apiserver/wait-for-objects.ts'
 import { monotonicMs } from '../../../framework/netns/arp-claim-log.ts'
-import { ArpProber } from '../../netns/arp-prober.ts'
-import { MemberlistFixture } from '../speaker/speaker-memberlist-fixture.ts'
+import { ArpProber } from '../../../framework/netns/arp-prober.ts'
+import { MemberlistFixture } from '../../../framework/apiserver/speaker-memberlist-fixture.ts'
 import { createOperatorKubeconfig } from './operator-user.ts'
 
 const PLUGIN_PATH = join(import.meta.dirname, '../../../../bin/kubectl-metallb')

@@ -29,7 +29,7 @@ import {
   SERVICES_PATH,
   startLeader,
   waitForAddress,
-} from '../controller/controller-fixture.ts'
+} from '../../../framework/apiserver/controller-fixture.ts'
 
 const PLUGIN_PATH = join(import.meta.dirname, '../../../../bin/kubectl-metallb')
 let server: ApiServer

@@ -15,7 +15,7 @@ import { applyManifests } from '../../../framework/apiserver/apply-manifests.ts'
 import { NAMESPACE } from '../../../framework/apiserver/credentials.ts'
 import { waitForObject } from '../../../framework/apiserver/wait-for-objects.ts'
 import { mention } from '../../../framework/mention.ts'
-import { isOptionalPermission, listGrantedPermissions, type RbacPermission } from '../install/rbac-audit.ts'
+import { isOptionalPermission, listGrantedPermissions, type RbacPermission } from '../../../framework/apiserver/rbac-audit.ts'
 import {
   AccessFixture,
   CONFIGURATION,

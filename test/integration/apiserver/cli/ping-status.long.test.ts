@@ -12,8 +12,8 @@ import { buildEndpointSlice, buildService } from '../../../framework/apiserver/o
 import { mention } from '../../../framework/mention.ts'
 import { pollUntil } from '../../../framework/netns/poll.ts'
 import { run } from '../../../framework/netns/run-command.ts'
-import { startLeader } from '../controller/controller-fixture.ts'
-import { MemberlistFixture } from '../speaker/speaker-memberlist-fixture.ts'
+import { startLeader } from '../../../framework/apiserver/controller-fixture.ts'
+import { MemberlistFixture } from '../../../framework/apiserver/speaker-memberlist-fixture.ts'
 
 const PLUGIN = join(import.meta.dirname, '../../../../bin/kubectl-metallb')
 

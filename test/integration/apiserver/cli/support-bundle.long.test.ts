@@ -14,7 +14,7 @@ import { createScratchDirectory } from '../../../framework/apiserver/scratch-dir
 import { mention } from '../../../framework/mention.ts'
 import { pollUntil } from '../../../framework/netns/poll.ts'
 import { readBundle } from '../../../framework/support-bundle.ts'
-import { waitForAddress } from '../controller/controller-fixture.ts'
+import { waitForAddress } from '../../../framework/apiserver/controller-fixture.ts'
 import { BGP_PASSWORD, CliFixture, type User } from './cli-fixture.ts'
 
 const DIRECTORY = createScratchDirectory('support-bundle')

@@ -15,7 +15,7 @@ import {
   buildService,
   createNode,
 } from '../../../framework/apiserver/object-builders.ts'
-import { buildRbacManifests, waitForAddress } from '../controller/controller-fixture.ts'
+import { buildRbacManifests, waitForAddress } from '../../../framework/apiserver/controller-fixture.ts'
 
 const NODES = ['worker-1', 'worker-2', 'worker-3']
 const ROUTERS = { 'tor-a': '10.0.0.253', 'tor-b': '10.0.0.254' }

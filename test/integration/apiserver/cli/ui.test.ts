@@ -22,8 +22,8 @@ import { type ApiServer, startApiServer } from '../../../framework/apiserver/api
 import { LAUNCHER, type MetallbProcess } from '../../../framework/apiserver/metallb-process.ts'
 import { buildMetallbObject, buildService } from '../../../framework/apiserver/object-builders.ts'
 import { eventually } from '../../../framework/netns/poll.ts'
-import { normalizeCpuMs } from '../../../fuzz/cpu-budget.ts'
-import { NAMESPACE_FLAGS, startController, waitForAddress } from '../controller/controller-fixture.ts'
+import { normalizeCpuMs } from '../../../framework/cpu-budget.ts'
+import { NAMESPACE_FLAGS, startController, waitForAddress } from '../../../framework/apiserver/controller-fixture.ts'
 import {
   configureUiCluster,
   createAnnouncedServices,

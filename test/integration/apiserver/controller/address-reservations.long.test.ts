@@ -43,7 +43,7 @@ import {
   SERVICES_PATH,
   startLeader,
   waitForAddress,
-} from './controller-fixture.ts'
+} from '../../../framework/apiserver/controller-fixture.ts'
 import { RequestDelayingProxy } from './request-delaying-proxy.ts'
 
 const RESERVATIONS = '/apis/ipam.metallb.io/v1alpha1/namespaces/metallb-system/addressreservations'

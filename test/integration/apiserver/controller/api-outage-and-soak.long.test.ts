@@ -15,7 +15,7 @@ import { getNestedField } from '../../../framework/apiserver/nested-field.ts'
 import { buildNamespace, buildPool, buildService } from '../../../framework/apiserver/object-builders.ts'
 import { type ObjectsByName, waitForObjects } from '../../../framework/apiserver/wait-for-objects.ts'
 import { runInformerScenario, waitForInformerSync } from '../kube/informer-fixture.ts'
-import { buildRbacManifests, startController, waitForAddress } from './controller-fixture.ts'
+import { buildRbacManifests, startController, waitForAddress } from '../../../framework/apiserver/controller-fixture.ts'
 
 const OUTAGE_MS = 30_000
 const EVENTS = '/api/v1/namespaces/default/events?fieldSelector=reason%3DIPAllocated'

@@ -36,7 +36,7 @@ import {
   startController,
   startLeader,
   waitForAddress,
-} from './controller-fixture.ts'
+} from '../../../framework/apiserver/controller-fixture.ts'
 
 const REPORT = { path: '/api/v1/namespaces/metallb-system/configmaps', name: 'metallb-controller-report' }
 const REQUEST = { annotations: { 'metallb.io/loadBalancerIPs': VIP } }

@@ -20,7 +20,7 @@ import {
   startController,
   startLeader,
   waitForAllAssigned,
-} from './controller-fixture.ts'
+} from '../../../framework/apiserver/controller-fixture.ts'
 import { RequestDelayingProxy } from './request-delaying-proxy.ts'
 
 const POOL_SIZE = 12

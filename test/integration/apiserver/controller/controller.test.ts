@@ -28,7 +28,7 @@ import {
   SERVICES_PATH,
   startLeader,
   waitForAddress,
-} from './controller-fixture.ts'
+} from '../../../framework/apiserver/controller-fixture.ts'
 import { testRenumbering } from './renumbering-suite.ts'
 
 const METALLB = '/apis/metallb.io/v1beta1/namespaces/metallb-system'

@@ -29,7 +29,7 @@ import {
   startLeader,
   waitForAddress,
   waitForAllAssigned,
-} from './controller-fixture.ts'
+} from '../../../framework/apiserver/controller-fixture.ts'
 import { RequestDelayingProxy } from './request-delaying-proxy.ts'
 
 /**

@@ -13,7 +13,7 @@ import {
   SERVICES_PATH,
   startLeader,
   waitForAddress,
-} from './controller-fixture.ts'
+} from '../../../framework/apiserver/controller-fixture.ts'
 
 test('the controller rejects an oversized Service until it shrinks, and preserves the conditions of other controllers', async (context) => {
   const server = await startApiServer()

@@ -13,7 +13,7 @@ import { applyCrds, applyManifests } from '../../../framework/apiserver/apply-ma
 import type { MetallbProcess } from '../../../framework/apiserver/metallb-process.ts'
 import { buildNamespace, buildPool, buildService } from '../../../framework/apiserver/object-builders.ts'
 import { pollUntil } from '../../../framework/netns/poll.ts'
-import { buildRbacManifests, SERVICES_PATH, startDefaultController, waitForAddress } from './controller-fixture.ts'
+import { buildRbacManifests, SERVICES_PATH, startDefaultController, waitForAddress } from '../../../framework/apiserver/controller-fixture.ts'
 
 const WRITE_DELAY_SECONDS = 4
 const sockets: Socket[] = []

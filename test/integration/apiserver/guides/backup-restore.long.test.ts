@@ -28,7 +28,7 @@ import {
   SERVICES_PATH,
   startLeader,
   waitForAddress,
-} from '../controller/controller-fixture.ts'
+} from '../../../framework/apiserver/controller-fixture.ts'
 
 const STEPS = parseSteps(readFileSync(join(import.meta.dirname, '../../../../docs/guides/backup.md'), 'utf8'))
 const LABELS = { 'app.kubernetes.io/component': 'controller' }

@@ -19,7 +19,7 @@ import {
 import { waitForObject, waitForObjects } from '../../../framework/apiserver/wait-for-objects.ts'
 import { mention } from '../../../framework/mention.ts'
 import { runIp } from '../../../framework/netns/network-namespace.ts'
-import { formatCondition, SERVICES_PATH } from '../controller/controller-fixture.ts'
+import { formatCondition, SERVICES_PATH } from '../../../framework/apiserver/controller-fixture.ts'
 import { StubBgpRouter } from '../speaker/stub-bgp-router.ts'
 import { type CommandResult, GuideClusterFixture } from './guide-fixture.ts'
 

@@ -32,9 +32,9 @@ import {
   listControllerWrites,
   SERVICES_PATH,
   waitForAddress,
-} from '../controller/controller-fixture.ts'
+} from '../../../framework/apiserver/controller-fixture.ts'
 import { NODE_NAME, startInstalledCluster, startPod } from '../install/installation-fixture.ts'
-import { getsArpReply, waitForArpReplyState } from '../speaker/arp-client.ts'
+import { getsArpReply, waitForArpReplyState } from '../../../framework/netns/arp-client.ts'
 import { buildGatewayService, GATEWAY_QUIRKS, NGINX_CLASS } from './gateway-services.ts'
 
 const GUIDE = readFileSync(join(import.meta.dirname, '../../../../docs/guides/gateways.md'), 'utf8')

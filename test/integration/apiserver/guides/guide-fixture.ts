@@ -21,7 +21,7 @@ import { createScratchDirectory } from '../../../framework/apiserver/scratch-dir
 import { waitForObject, waitForObjects } from '../../../framework/apiserver/wait-for-objects.ts'
 import { createVethPairWithoutIpv6, runIp } from '../../../framework/netns/network-namespace.ts'
 import { eventually, pollUntil, SLOW_POLLING } from '../../../framework/netns/poll.ts'
-import { formatCondition, getIngressIp } from '../controller/controller-fixture.ts'
+import { formatCondition, getIngressIp } from '../../../framework/apiserver/controller-fixture.ts'
 
 const INSTALLATION = join(import.meta.dirname, '../../../../deploy/manifests/metallb-native.yaml')
 /** Address of this network namespace, on which controllers serve their webhooks. Nodes have other addresses. */

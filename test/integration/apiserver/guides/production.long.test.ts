@@ -8,7 +8,7 @@ import type { Manifest } from '../../../framework/apiserver/api-client.ts'
 import { buildMetallbObject, buildPool, buildService } from '../../../framework/apiserver/object-builders.ts'
 import { waitForObject } from '../../../framework/apiserver/wait-for-objects.ts'
 import { mention } from '../../../framework/mention.ts'
-import { formatCondition } from '../controller/controller-fixture.ts'
+import { formatCondition } from '../../../framework/apiserver/controller-fixture.ts'
 import { GuideClusterFixture } from './guide-fixture.ts'
 
 const MANIFESTS = join(import.meta.dirname, '../../../../examples/production/manifests')

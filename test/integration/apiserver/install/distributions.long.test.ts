@@ -29,7 +29,7 @@ import {
   listControllerWrites,
   SERVICES_PATH,
   waitForAddress,
-} from '../controller/controller-fixture.ts'
+} from '../../../framework/apiserver/controller-fixture.ts'
 import { NODE_NAME, startInstalledCluster, startPod } from './installation-fixture.ts'
 
 const NAMESPACE_PATH = '/api/v1/namespaces/metallb-system'

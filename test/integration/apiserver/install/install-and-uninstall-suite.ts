@@ -19,7 +19,7 @@ import { createScratchDirectory } from '../../../framework/apiserver/scratch-dir
 import { waitForObject } from '../../../framework/apiserver/wait-for-objects.ts'
 import { mention } from '../../../framework/mention.ts'
 import { pollUntil } from '../../../framework/netns/poll.ts'
-import { SERVICES_PATH, startController, waitForAddress } from '../controller/controller-fixture.ts'
+import { SERVICES_PATH, startController, waitForAddress } from '../../../framework/apiserver/controller-fixture.ts'
 
 /** Not the default namespace, so that `uninstall` has to discover it. */
 const NAMESPACE = 'lb'

@@ -14,7 +14,7 @@ import { createServiceAccountUser } from '../../../framework/apiserver/credentia
 import { getNestedField } from '../../../framework/apiserver/nested-field.ts'
 import { createScratchDirectory } from '../../../framework/apiserver/scratch-directory.ts'
 import { TENANT_ACCOUNT, testFleetAnnotationPolicy } from '../fleet/fleet-annotation-policy-suite.ts'
-import { writeDebugKustomization } from './debug-kustomization.ts'
+import { writeDebugKustomization } from '../../../framework/apiserver/debug-kustomization.ts'
 import { MOVED_ACCOUNTS, testGuardCompatibility } from './guard-compatibility-suite.ts'
 import { testStolenTokens } from './stolen-token-suite.ts'
 

@@ -25,7 +25,7 @@ import {
 import { waitForObject, waitForObjects } from '../../../framework/apiserver/wait-for-objects.ts'
 import { pollUntil } from '../../../framework/netns/poll.ts'
 import { installedObjects, NODE_NAME, startInstalledCluster, startPod } from './installation-fixture.ts'
-import { findPermissionMismatches, listAuditedRequests, listGrantedPermissions } from './rbac-audit.ts'
+import { findPermissionMismatches, listAuditedRequests, listGrantedPermissions } from '../../../framework/apiserver/rbac-audit.ts'
 
 const PROMETHEUS = createServiceAccountUser('prometheus', 'monitoring')
 const SERVICES = '/api/v1/namespaces/default/services'

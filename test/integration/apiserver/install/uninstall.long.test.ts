@@ -26,7 +26,7 @@ import {
   startController,
   startLeader,
   waitForAllAssigned,
-} from '../controller/controller-fixture.ts'
+} from '../../../framework/apiserver/controller-fixture.ts'
 
 const MANIFESTS = join(import.meta.dirname, '../../../../deploy/manifests')
 const NAMESPACE_PATH = '/api/v1/namespaces/metallb-system'

@@ -4,10 +4,10 @@ import assert from 'node:assert/strict'
 import type { TestContext } from 'node:test'
 import { mention } from '../../../framework/mention.ts'
 import { waitUntil } from '../../../framework/netns/poll.ts'
-import { createBalancingCluster } from './cluster.ts'
-import { formatNodeAddresses, occupyTable, runIn } from './network.ts'
-import { type BalancingNode, POLLING } from './node.ts'
-import { type TestService, Workload } from './workload.ts'
+import { createBalancingCluster } from '../../../framework/load-balancing/cluster.ts'
+import { formatNodeAddresses, occupyTable, runIn } from '../../../framework/load-balancing/network.ts'
+import { type BalancingNode, POLLING } from '../../../framework/load-balancing/node.ts'
+import { type TestService, Workload } from '../../../framework/load-balancing/workload.ts'
 
 const REQUESTS = 60
 /** Without retry, a fifth fail. */

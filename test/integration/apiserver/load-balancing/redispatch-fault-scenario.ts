@@ -4,8 +4,8 @@ import assert from 'node:assert/strict'
 import type { TestContext } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { eventually } from '../../../framework/netns/poll.ts'
-import { assertFlowsSurvive } from './assertions.ts'
-import { addTable, runIn } from './network.ts'
+import { assertFlowsSurvive } from '../../../framework/load-balancing/assertions.ts'
+import { addTable, runIn } from '../../../framework/load-balancing/network.ts'
 import {
   assertCopied,
   assertLosses,
@@ -17,7 +17,7 @@ import {
   readMetric,
   sum,
 } from './redispatch-fixture.ts'
-import { type TestService, Workload } from './workload.ts'
+import { type TestService, Workload } from '../../../framework/load-balancing/workload.ts'
 
 /** `workload` has a Service on Layer 2 and one with BGP. */
 type Scene = Readonly<{ fixture: RedispatchCluster; workload: Workload }>

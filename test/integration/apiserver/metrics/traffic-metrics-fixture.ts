@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { createScratchDirectory } from '../../../framework/apiserver/scratch-directory.ts'
 import { LoggedProcess } from '../../../framework/netns/logged-process.ts'
 import { runIp } from '../../../framework/netns/network-namespace.ts'
-import { AGENT_BINARY, applyNftScript, buildNetnsCommand } from '../../netns/conn-forwarding-fixture.ts'
+import { AGENT_BINARY, applyNftScript, buildNetnsCommand } from '../../../framework/nftables/conn-forwarding-fixture.ts'
 
 /** Each request opens a new connection, and gets a response of this size. */
 const RESPONSE_BYTES = 10_000

@@ -31,7 +31,7 @@ import {
   SERVICES_PATH,
   startLeader,
   waitForAddress,
-} from '../controller/controller-fixture.ts'
+} from '../../../framework/apiserver/controller-fixture.ts'
 
 const ROOT = join(import.meta.dirname, '../../../..')
 const METALLB = '/apis/metallb.io/v1beta1/namespaces/metallb-system'

@@ -26,9 +26,9 @@ import { waitForObject, waitForObjects } from '../../../framework/apiserver/wait
 import { mention } from '../../../framework/mention.ts'
 import { runIp } from '../../../framework/netns/network-namespace.ts'
 import { pollUntil } from '../../../framework/netns/poll.ts'
-import { SERVICES_PATH, waitForAddress } from '../controller/controller-fixture.ts'
+import { SERVICES_PATH, waitForAddress } from '../../../framework/apiserver/controller-fixture.ts'
 import { setWebhookEndpoints } from '../controller/controller-pod-fixture.ts'
-import { API_SERVER_ADDRESS, MemberlistFixture, NODE_NAMES } from '../speaker/speaker-memberlist-fixture.ts'
+import { API_SERVER_ADDRESS, MemberlistFixture, NODE_NAMES } from '../../../framework/apiserver/speaker-memberlist-fixture.ts'
 import {
   CILIUM_CONFIGURATION,
   CILIUM_SERVICES,

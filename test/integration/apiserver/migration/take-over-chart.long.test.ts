@@ -7,7 +7,7 @@ import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
 import { after, before, test } from 'node:test'
 import { CHART_DIRECTORY, runHelm } from '../../../../tools/generate/render-chart.ts'
-import { createUpstreamChart } from '../../../e2e/take-over-fixture.ts'
+import { createUpstreamChart } from '../../../framework/take-over/take-over-fixture.ts'
 import { type ApiServer, startApiServer } from '../../../framework/apiserver/api-server.ts'
 import { createScratchDirectory } from '../../../framework/apiserver/scratch-directory.ts'
 

@@ -18,8 +18,8 @@ import { EthernetTap } from '../../../framework/netns/network-namespace.ts'
 import { pollUntil } from '../../../framework/netns/poll.ts'
 import { run } from '../../../framework/netns/run-command.ts'
 import { GossipMemberProcess } from '../../interop/gossip-member.ts'
-import { formatCondition, SERVICES_PATH, startLeader } from '../controller/controller-fixture.ts'
-import { MEMBERLIST_SECRET, MemberlistFixture, NODE_NAMES } from './speaker-memberlist-fixture.ts'
+import { formatCondition, SERVICES_PATH, startLeader } from '../../../framework/apiserver/controller-fixture.ts'
+import { MEMBERLIST_SECRET, MemberlistFixture, NODE_NAMES } from '../../../framework/apiserver/speaker-memberlist-fixture.ts'
 
 /** Allows for a busy machine. */
 const TIMEOUT_MS = 40_000

@@ -16,8 +16,8 @@ import { waitForObjects } from '../../../framework/apiserver/wait-for-objects.ts
 import { matchesShownOutput, parseSteps } from '../../../framework/cluster/doc-transcript.ts'
 import { monotonicMs } from '../../../framework/netns/arp-claim-log.ts'
 import { runIp } from '../../../framework/netns/network-namespace.ts'
-import { ArpProber } from '../../netns/arp-prober.ts'
-import { MemberlistFixture, type NodeName } from './speaker-memberlist-fixture.ts'
+import { ArpProber } from '../../../framework/netns/arp-prober.ts'
+import { MemberlistFixture, type NodeName } from '../../../framework/apiserver/speaker-memberlist-fixture.ts'
 
 const ROOT = join(import.meta.dirname, '../../../..')
 const MAX_GAP_ERROR_MS = 300

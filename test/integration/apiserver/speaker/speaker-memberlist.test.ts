@@ -16,8 +16,8 @@ import { type ObjectsByName, waitForObjects } from '../../../framework/apiserver
 import { monotonicMs } from '../../../framework/netns/arp-claim-log.ts'
 import { EthernetTap } from '../../../framework/netns/network-namespace.ts'
 import { waitUntil } from '../../../framework/netns/poll.ts'
-import { ArpProber } from '../../netns/arp-prober.ts'
-import { MemberlistFixture, NODE_NAMES, type NodeName, SPEAKER_LABEL_SELECTOR } from './speaker-memberlist-fixture.ts'
+import { ArpProber } from '../../../framework/netns/arp-prober.ts'
+import { MemberlistFixture, NODE_NAMES, type NodeName, SPEAKER_LABEL_SELECTOR } from '../../../framework/apiserver/speaker-memberlist-fixture.ts'
 
 /** These speakers have no connection forwarding. The 2 s allow for the detection on a busy machine. */
 const MAX_FAILOVER_MS = DETECTOR_GRACE_MS + 2000

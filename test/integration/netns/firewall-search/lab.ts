@@ -22,8 +22,8 @@ import {
   mustParseIp,
   NftablesAgentFixture,
   stopForwardingFixture,
-} from '../conn-forwarding-fixture.ts'
-import { TCP_FLAGS } from '../conn-forwarding-forged-packets.ts'
+} from '../../../framework/nftables/conn-forwarding-fixture.ts'
+import { TCP_FLAGS } from '../../../framework/nftables/conn-forwarding-forged-packets.ts'
 import {
   encodePacket,
   type Flow,

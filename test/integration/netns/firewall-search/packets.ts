@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Describes the packets of the search, and encodes them. */
 import { encodeIpToBytes } from '../../../../src/net/ip-bytes.ts'
-import { mustParseIp } from '../conn-forwarding-fixture.ts'
-import { computeChecksum, encodeWords, TCP_FLAGS } from '../conn-forwarding-forged-packets.ts'
+import { mustParseIp } from '../../../framework/nftables/conn-forwarding-fixture.ts'
+import { computeChecksum, encodeWords, TCP_FLAGS } from '../../../framework/nftables/conn-forwarding-forged-packets.ts'
 import { type AddressName, type Endpoint, type Family, getAddress, type Ingress, POD_PORT } from './topology.ts'
 
 /** Packets belong to one flow if they refer to the same object. A flow gets a new source port whenever it is sent. */
