@@ -10,11 +10,11 @@ import {
   type RouteSuppressionReason,
 } from './outbound-attributes.ts'
 import type { BgpPath } from './route.ts'
+import { mustParseIp } from '../../test/framework/builders/must-parse-ip.ts'
 
-const ip = (text: string) => parseIp(text) ?? assert.fail(text)
-const IPV4 = ip('192.0.2.1')
-const IPV6 = ip('2001:db8::1')
-const LINK = ip('fe80::1')
+const IPV4 = mustParseIp('192.0.2.1')
+const IPV6 = mustParseIp('2001:db8::1')
+const LINK = mustParseIp('fe80::1')
 
 const PATH: BgpPath = { localPref: null, communities: [], largeCommunities: [], med: null, prepend: [] }
 const CODEC_OPTIONS: OutboundSessionParams['codecOptions'] = {
@@ -231,14 +231,14 @@ test('the cache keys of outbound BGP path attributes differ exactly when the adv
     EBGP,
     IBGP,
     { ...EBGP, asn: 1 },
-    { ...EBGP, localAddresses: { ...NO_ADDRESSES, ipv4: ip('192.0.2.2') } },
+    { ...EBGP, localAddresses: { ...NO_ADDRESSES, ipv4: mustParseIp('192.0.2.2') } },
   ]
   keys.push(...sessions.map((egress) => mustBuildAttributes(PATH, 'ipv4', egress).key))
   keys.push(
     mustBuildAttributes(PATH, 'ipv6', EBGP).key,
     mustBuildAttributes(PATH, 'ipv4', { ...overIpv6, codecOptions: extended }).key,
   )
-  const sameBits: OutboundSessionParams['localAddresses'] = { ...NO_ADDRESSES, ipv6: ip('::c000:201') } // Numerically equal to 192.0.2.1.
+  const sameBits: OutboundSessionParams['localAddresses'] = { ...NO_ADDRESSES, ipv6: mustParseIp('::c000:201') } // Numerically equal to 192.0.2.1.
   keys.push(mustBuildAttributes(PATH, 'ipv4', { ...overIpv6, codecOptions: extended, localAddresses: sameBits }).key)
   assert.equal(new Set(keys).size, keys.length)
   assert.equal(

@@ -1,13 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import {
-  buildRoute,
-  EGRESS,
-  FakeRibPeer,
-  flushUpdates,
-  mustParseIp,
-} from '../../test/framework/builders/bgp/rib-fixture.ts'
+import { buildRoute, EGRESS, FakeRibPeer, flushUpdates } from '../../test/framework/builders/bgp/rib-fixture.ts'
+import { mustParseIp } from '../../test/framework/builders/must-parse-ip.ts'
 import { formatCidr } from '../net/prefix.ts'
 import { INITIAL_CODEC_OPTIONS } from './codec/message-types.ts'
 import type { PeerRoute } from './originated-routes.ts'

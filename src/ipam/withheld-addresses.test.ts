@@ -28,10 +28,10 @@ import { PoolIndex } from '../model/pool/pool-index.ts'
 import type { Service } from '../model/service/service.ts'
 import { parseIp } from '../net/ip.ts'
 import { buildExcludedAddresses, findAssignedInfrastructureAddress } from './infrastructure-addresses.ts'
+import { mustParseIp } from '../../test/framework/builders/must-parse-ip.ts'
 
-const toIp = (text: string) => parseIp(text) ?? assert.fail()
-const NODES = new Map([['n', { name: 'n', addresses: [toIp('192.0.2.11'), toIp('192.0.2.12')] }]])
-const PEERS = ['192.0.2.2', '192.0.2.12'].map((text) => ({ name: 'tor', address: toIp(text), port: 179 }))
+const NODES = new Map([['n', { name: 'n', addresses: [mustParseIp('192.0.2.11'), mustParseIp('192.0.2.12')] }]])
+const PEERS = ['192.0.2.2', '192.0.2.12'].map((text) => ({ name: 'tor', address: mustParseIp(text), port: 179 }))
 const NETWORKS = [
   { prefix: '192.0.2.0/24', gateways: ['192.0.2.1'], nameServers: ['192.0.2.1', '192.0.2.53'] },
   { prefix: '2001:db8::/64', gateways: ['2001:db8::1'], nameServers: ['2001:db8::53'] },

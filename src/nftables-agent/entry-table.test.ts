@@ -16,13 +16,13 @@ import {
   type ServiceForwardingRules,
 } from './agent-protocol.ts'
 import { EntryTable } from './entry-table.ts'
+import { mustParseIp } from '../../test/framework/builders/must-parse-ip.ts'
 
-const ip = (text: string): Ip => parseIp(text) ?? assert.fail(text)
-const ADDRESS = ip('192.0.2.1')
+const ADDRESS = mustParseIp('192.0.2.1')
 const NONE: ServiceForwardingRules = { forwards: [], rejects: [] }
 const REJECT: ServiceForwardingRules = { forwards: [], rejects: [ADDRESS] }
 const forwardTo = (node: number): ServiceForwardingRules => ({
-  forwards: [{ ip: ADDRESS, port: 80, targets: [ip(`10.0.0.${node}`)] }],
+  forwards: [{ ip: ADDRESS, port: 80, targets: [mustParseIp(`10.0.0.${node}`)] }],
   rejects: [],
 })
 /** Formats a record as its kind, its port, and the last byte of the first target in `bucket`. */
@@ -104,7 +104,7 @@ test('the connection forwarding table adds one bucket for an address, regardless
   const entries = new EntryTable()
 
   entries.set('a', {
-    forwards: [80, 443].map((port) => ({ ip: ADDRESS, port, targets: [ip('10.0.0.2')] })),
+    forwards: [80, 443].map((port) => ({ ip: ADDRESS, port, targets: [mustParseIp('10.0.0.2')] })),
     rejects: [ADDRESS],
   })
   assert.deepEqual(
@@ -157,7 +157,7 @@ test("the connection forwarding table replaces a port's entry when it gets sourc
 })
 
 test('a connection forwarding entry is encoded in the documented 84-byte record layout', () => {
-  const entry = { ip: ADDRESS, port: 443, targets: [undefined, ip('10.0.0.2')] }
+  const entry = { ip: ADDRESS, port: 443, targets: [undefined, mustParseIp('10.0.0.2')] }
   assert.deepEqual(
     [encodePortRecord(entry), ...encodeAddressRecords(entry)].map((record) => record.toString('hex')),
     ['020401bbc0000201', `02640000${'c0000201'.padEnd(64, '0')}0a000002`].map((hex) => hex.padEnd(168, '0')),
@@ -165,20 +165,20 @@ test('a connection forwarding entry is encoded in the documented 84-byte record 
 })
 
 test('encodeAddressRecords throws a RangeError for a target in another IP family or for more than three targets', () => {
-  for (const targets of [[ip('fd00::1')], [ADDRESS, ADDRESS, ADDRESS, ADDRESS]]) {
+  for (const targets of [[mustParseIp('fd00::1')], [ADDRESS, ADDRESS, ADDRESS, ADDRESS]]) {
     assert.throws(() => encodeAddressRecords({ ip: ADDRESS, port: 80, targets }), RangeError)
   }
 })
 
 test('the connection forwarding table sends each bucket of a balanced address, and retains only bucket 0', () => {
   const entries = new EntryTable()
-  const buckets = Array.from({ length: 256 }, (_, at) => [ip(`10.0.1.${at}`)])
+  const buckets = Array.from({ length: 256 }, (_, at) => [mustParseIp(`10.0.1.${at}`)])
   const drainBuckets = () => {
     const bytes = Buffer.concat(entries.drainChanges().map(expandRecord))
     const records = Array.from({ length: bytes.length / 84 }, (_, at) => bytes.subarray(84 * at))
     return records.filter(isBucket).map((record) => formatRecord(record))
   }
-  entries.set('a', { forwards: [{ ip: ADDRESS, port: 80, targets: [ip('10.0.0.7')], buckets }], rejects: [] })
+  entries.set('a', { forwards: [{ ip: ADDRESS, port: 80, targets: [mustParseIp('10.0.0.7')], buckets }], rejects: [] })
   assert.deepEqual(drainBuckets(), ['put 0 7', ...buckets.map((_, at) => `put ${at + 1} ${at}`)])
   entries.retain('a', 'copy')
   entries.set('a', NONE)
@@ -206,8 +206,8 @@ test("the decoder of the nftables agent's reports parses the documented layout a
 })
 
 const buildHostRules = (host: number): ServiceForwardingRules => {
-  const address = ip(`192.0.2.${host}`)
-  return { forwards: [80, 81].map((port) => ({ ip: address, port, targets: [ip('10.0.0.1')] })), rejects: [address] }
+  const address = mustParseIp(`192.0.2.${host}`)
+  return { forwards: [80, 81].map((port) => ({ ip: address, port, targets: [mustParseIp('10.0.0.1')] })), rejects: [address] }
 }
 
 test('the connection forwarding table keeps only the reject rules of a namespace that is at its quota, without affecting others', () => {
@@ -226,7 +226,7 @@ test('the connection forwarding table keeps only the reject rules of a namespace
 const buildRulesWithRoles = (
   port: number,
   roles: readonly ForwardingInterface['role'][],
-  targets = [ip('10.0.0.1')],
+  targets = [mustParseIp('10.0.0.1')],
 ): ServiceForwardingRules => ({
   forwards: [{ ip: ADDRESS, port, targets, links: roles.map((role) => ({ name: 'ext', role })) }],
   rejects: [],

@@ -19,6 +19,7 @@ import { isBgpStatusReporter } from './elect-bgp-status-writer.ts'
 import { computeSessionId, indexLiveSessions } from './last-routes.ts'
 import { checkSessionsEstablished } from './not-announced-reason.ts'
 import type { ClusterState } from './planner-input.ts'
+import { mustParseIp } from '../../test/framework/builders/must-parse-ip.ts'
 
 const NODES = ['a', 'b', 'c']
 const SERVICE = buildService({
@@ -29,7 +30,6 @@ const SERVICE = buildService({
 const ENDPOINTS = NODES.map(buildReadyEndpoint)
 const DRAINED = { drained: new Set(['a']) }
 
-const toIp = (text: string) => parseIp(text) ?? assert.fail(text)
 
 type Topology = Readonly<{
   /** The nodes of each BGPPeer, one letter for each. A peer whose name ends with 6 has an IPv6 address. */
@@ -47,10 +47,10 @@ function parseSessions(sessions: readonly string[]) {
 
 function buildState({ peers, peerFields, advertisedTo, down = [], fields }: Topology): ClusterState {
   const state = buildClusterState({
-    nodes: NODES.map((name, index) => buildNode(name, { addresses: [toIp(`192.168.0.${index + 1}`)] })),
+    nodes: NODES.map((name, index) => buildNode(name, { addresses: [mustParseIp(`192.168.0.${index + 1}`)] })),
     bgp: [buildBgpAdvertisement(NODES, { peers: new Set(advertisedTo) })],
     peers: Object.entries(peers).map(([name, nodes], index) => {
-      const address = toIp(name.endsWith('6') ? `fd00::${index + 1}` : `192.168.1.${index + 1}`)
+      const address = mustParseIp(name.endsWith('6') ? `fd00::${index + 1}` : `192.168.1.${index + 1}`)
       return buildPeer(name, nodes, { address, ...peerFields?.[name] })
     }),
   })
@@ -64,7 +64,7 @@ function listPeers(node: string, clusterState: ClusterState, endpoints = ENDPOIN
 
 const EDGE = { peers: { inner: 'abc', upstream: 'a' } }
 const UNSELECTED_RACKS = { peers: { t1: 'abc', t2: 'abc' }, down: ['a t2', 'b t1', 'c t1'] }
-const SAME_ROUTER = { address: toIp('192.168.9.9') }
+const SAME_ROUTER = { address: mustParseIp('192.168.9.9') }
 
 const TOPOLOGY_CASES: readonly (Topology & Readonly<{ name: string; expected: readonly string[] }>)[] = [
   { name: 'the other nodes have the same routers', peers: { r1: 'abc', r2: 'abc' }, expected: [] },
@@ -121,7 +121,7 @@ const TOPOLOGY_CASES: readonly (Topology & Readonly<{ name: string; expected: re
   {
     name: 'a sourceAddress ties each router to one node',
     peers: { t1: 'abc', t2: 'abc' },
-    peerFields: { t1: { sourceAddress: toIp('192.168.0.1') }, t2: { sourceAddress: toIp('192.168.0.2') } },
+    peerFields: { t1: { sourceAddress: mustParseIp('192.168.0.1') }, t2: { sourceAddress: mustParseIp('192.168.0.2') } },
     expected: [],
   },
   { name: 'the other rack has no session', peers: { t1: 'a', t2: 'b' }, down: ['b t2'], expected: ['t1'] },

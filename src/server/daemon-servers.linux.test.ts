@@ -26,6 +26,7 @@ import { type DaemonServers, type DaemonServersOptions, startDaemonServers } fro
 import { ReadinessChecks } from './readiness.ts'
 import { prepareRunDirectory } from './run-directory.ts'
 import { createSelfSignedCertificate } from './serving-certificate.ts'
+import { waitUntil } from '../../test/framework/netns/poll.ts'
 
 const scratch = mkdtempSync(join(tmpdir(), 'metallb-listeners-'))
 after(() => rmSync(scratch, { recursive: true }))
@@ -130,6 +131,9 @@ async function findFreePort(): Promise<number> {
   return await promise
 }
 
+/** Generating a key can take long on a busy machine. */
+const waitFor = (description: string, condition: () => boolean) => waitUntil(condition, description, 60_000)
+
 test('the health server is live immediately, ready once all conditions are met, and lists the unmet conditions', async () => {
   const port = await findFreePort()
   const { close, readiness } = await startServers({ flags: { 'health-probe-port': port } })
@@ -161,7 +165,7 @@ for (const secure of [false, true]) {
     })
     await Promise.all(idleSockets.map((socket) => once(socket, 'connect')))
     assert.equal((await get('/metrics', { port, secure, token: 'reader' })).status, 200)
-    await waitUntil(
+    await waitFor(
       'the oldest connections are closed',
       () => idleSockets.filter(({ closed }) => closed).length > 100 - 64,
     )
@@ -321,13 +325,6 @@ function swapDataLink(directory: string, version: string): void {
   }
 }
 
-async function waitUntil(description: string, condition: () => boolean): Promise<void> {
-  const endMs = performance.now() + 60_000
-  while (!condition()) {
-    assert.ok(performance.now() < endMs, `timed out after 60 s waiting until ${description}`)
-    await sleep(20)
-  }
-}
 
 test('the HTTPS server reloads a changed certificate and keeps it if the next one is invalid', async () => {
   const directory = join(scratch, 'secret')
@@ -339,7 +336,7 @@ test('the HTTPS server reloads a changed certificate and keeps it if the next on
   const first = await performHandshake(port, {})
 
   await mountCertificate(directory, 'v2')
-  await waitUntil('the new certificate is loaded', () => lines.some((line) => line.includes('certificate changed')))
+  await waitFor('the new certificate is loaded', () => lines.some((line) => line.includes('certificate changed')))
   const second = await performHandshake(port, {})
   assert.notEqual(second.subject, first.subject)
 
@@ -348,7 +345,7 @@ test('the HTTPS server reloads a changed certificate and keeps it if the next on
   writeFileSync(join(directory, 'v3/tls.crt'), 'no certificate')
   writeFileSync(join(directory, 'v3/tls.key'), 'no key')
   swapDataLink(directory, 'v3')
-  await waitUntil('the warning is logged', () =>
+  await waitFor('the warning is logged', () =>
     lines.some((line) => line.includes('the previous certificate stays in use')),
   )
   assert.equal((await performHandshake(port, {})).subject, second.subject)
@@ -368,7 +365,7 @@ test('the HTTPS server is not ready with an unusable certificate and serves once
   const { cert, key } = await createSelfSignedCertificate(systemClock)
   writeFileSync(join(directory, 'tls.key'), key)
   writeFileSync(join(directory, 'tls.crt'), cert)
-  await waitUntil('the daemon is ready', () => readiness.ready)
+  await waitFor('the daemon is ready', () => readiness.ready)
   assert.notEqual((await performHandshake(port, {})).subject, '')
   await close()
 })
@@ -444,7 +441,7 @@ for (const { flag, path, secure } of OPTIONAL_PORTS) {
     assert.equal(lines.filter((line) => line.includes('"code":"hostPortInUse"')).length, 1)
     await once(other.close(), 'close')
     await clock.advance(5000)
-    await waitUntil('the port is bound', () => portConflicts().length === 0)
+    await waitFor('the port is bound', () => portConflicts().length === 0)
     assert.equal((await get(path, { port, secure, token: 'reader' })).status, 200)
   })
 }

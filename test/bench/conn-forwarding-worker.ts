@@ -4,15 +4,8 @@
  * without the forwarding rules, and prints the result as JSON.
  */
 import { run } from '../framework/netns/run-command.ts'
-import {
-  buildForwardingList,
-  buildNetworkWithOffload,
-  mustParseIp,
-  PEER_TOOL,
-  routeServicesToNode,
-  SERVICE_IPS,
-  stopForwardingFixture,
-} from '../framework/nftables/conn-forwarding-fixture.ts'
+import { buildForwardingList, buildNetworkWithOffload, PEER_TOOL, routeServicesToNode, SERVICE_IPS, stopForwardingFixture } from '../framework/nftables/conn-forwarding-fixture.ts'
+import { mustParseIp } from '../framework/builders/must-parse-ip.ts'
 
 /** Median connection setup and packet latencies of one run, in nanoseconds. */
 export type ForwardingLatencies = Readonly<{ connect: number; packet: number }>

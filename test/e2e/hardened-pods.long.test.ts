@@ -13,19 +13,8 @@ import { electL2OwnerNode } from '../../src/plan/l2-election.ts'
 import { DETECTOR_GRACE_MS } from '../../src/speaker/membership/config.ts'
 import { getNestedField } from '../framework/apiserver/nested-field.ts'
 import { buildE2eCluster, CONTROL_PLANE, type E2eCluster } from '../framework/cluster/e2e-cluster.ts'
-import {
-  applyDemoManifest,
-  applyYaml,
-  E2E_TIMEOUT_MS,
-  isPodReady,
-  METALLB_NAMESPACE_ARGS,
-  retryUntilAccepted,
-  runKubectl,
-  waitForClusterObject,
-  waitForLoadBalancerIp,
-  waitForRespondingNode,
-  waitForSpeakerPod,
-} from '../framework/cluster/e2e-fixture.ts'
+import { applyDemoManifest, applyYaml, E2E_TIMEOUT_MS, isPodReady, METALLB_NAMESPACE_ARGS, retryUntilAccepted, waitForClusterObject, waitForLoadBalancerIp, waitForRespondingNode, waitForSpeakerPod } from '../framework/cluster/e2e-fixture.ts'
+import { runKubectl } from '../framework/apiserver/kubectl.ts'
 import { monotonicMs } from '../framework/netns/arp-claim-log.ts'
 import { pollUntil } from '../framework/netns/poll.ts'
 import { readFileIfExists } from '../framework/netns/read-file-if-exists.ts'

@@ -6,7 +6,7 @@ import { test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { CHART_DIRECTORY, ensureHelmBinary } from '../../tools/generate/render-chart.ts'
 import { buildE2eCluster } from '../framework/cluster/e2e-cluster.ts'
-import { runKubectl } from '../framework/cluster/e2e-fixture.ts'
+import { runKubectl } from '../framework/apiserver/kubectl.ts'
 import { run } from '../framework/netns/run-command.ts'
 import { getSandboxDirectory } from '../framework/netns/sandbox.ts'
 

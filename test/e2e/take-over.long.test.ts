@@ -6,7 +6,7 @@
 import '../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
 import { afterEach, before, test } from 'node:test'
-import { runKubectl } from '../framework/cluster/e2e-fixture.ts'
+import { runKubectl } from '../framework/apiserver/kubectl.ts'
 import { mention } from '../framework/mention.ts'
 import {
   applyObjects,

@@ -23,9 +23,9 @@ import {
   isAllowedSource,
   selectDataPathPorts,
 } from './plan.ts'
+import { mustParseIp } from '../../../test/framework/builders/must-parse-ip.ts'
 
 const NODES = ['a', 'b', 'c']
-const toIp = (text: string) => parseIp(text) ?? assert.fail(text)
 const [NODE_NETWORK, POOL_NETWORK] = ['192.168.1.0/24', '10.0.0.0/24']
 const BOTH = [NODE_NETWORK, POOL_NETWORK]
 
@@ -114,7 +114,7 @@ const ASSIGNMENT_CASES: readonly AssignmentCase[] = [
 
 function listAssignments({ l2, bgp, state, service }: Omit<AssignmentCase, 'name' | 'expected'>, hasMemberlist = true) {
   const spec = {
-    nodes: NODES.map((name, at) => buildNode(name, { addresses: [toIp(`192.168.1.${at + 1}`)] })),
+    nodes: NODES.map((name, at) => buildNode(name, { addresses: [mustParseIp(`192.168.1.${at + 1}`)] })),
     l2: l2 ? [buildL2Advertisement(l2)] : [],
     bgp: bgp ? [buildBgpAdvertisement(bgp)] : [],
     peers: [buildPeer('tor', NODES)],
@@ -174,7 +174,7 @@ const SOURCE_CASES = [
 ]
 for (const { name, ranges, expected } of SOURCE_CASES) {
   test(`isAllowedSource ${expected ? 'admits' : 'rejects'} a client with ${name}`, () =>
-    assert.equal(isAllowedSource({ sourceRanges: ranges }, toIp('192.168.1.2')), expected))
+    assert.equal(isAllowedSource({ sourceRanges: ranges }, mustParseIp('192.168.1.2')), expected))
 }
 
 /** `a` owns the address, and `b` ranks second. `expected` has the successor, its next hop and the address to resolve. */
@@ -217,7 +217,7 @@ const SUCCESSOR_CASES: readonly Readonly<
 ]
 for (const { name, state, service, cause = 'failure', pods = ['a'], expected } of SUCCESSOR_CASES) {
   test(`assignSuccessorProbes selects a successor ${name}`, () => {
-    const nodes = NODES.map((node, at) => buildNode(node, { addresses: [toIp(`192.168.1.${at + 1}`)] }))
+    const nodes = NODES.map((node, at) => buildNode(node, { addresses: [mustParseIp(`192.168.1.${at + 1}`)] }))
     const l2 = [buildL2Advertisement(NODES, { scores: new Map(NODES.map((node, at) => [node, 3 - at])) })]
     const clusterState = buildClusterState({ nodes, l2 }, { networks: buildNetworks({}), ...state })
     const endpoints = pods.map((node) => buildReadyEndpoint(node))
@@ -231,7 +231,7 @@ for (const { name, state, service, cause = 'failure', pods = ['a'], expected } o
 
 test('the probes of a balanced Service cover its owner, its targets and its successor, and are marked as balanced', () => {
   const spec = {
-    nodes: NODES.map((name, at) => buildNode(name, { addresses: [toIp(`192.168.1.${at + 1}`)] })),
+    nodes: NODES.map((name, at) => buildNode(name, { addresses: [mustParseIp(`192.168.1.${at + 1}`)] })),
     pools: [{ ...buildPool('a', POOL_NETWORK), loadBalancing: 'DirectServerReturn' as const }],
     l2: [buildL2Advertisement(NODES, { scores: new Map([['a', 1]]) })],
   }

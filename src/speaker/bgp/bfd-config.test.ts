@@ -10,8 +10,8 @@ import type { Peer } from '../../model/peer/peer.ts'
 import { type Ip, parseIp } from '../../net/ip.ts'
 import type { Link } from '../../net/links.ts'
 import { type BfdSessionConfigInput, buildBfdSessionConfig } from './bfd-config.ts'
+import { mustParseIp } from '../../../test/framework/builders/must-parse-ip.ts'
 
-const mustParseIp = (text: string): Ip => parseIp(text) ?? assert.fail(text)
 const PROFILE: BfdProfile = {
   name: 'fast',
   transmitMs: null,

@@ -15,8 +15,8 @@ import {
   selectNextHops,
   selectRouterId,
 } from './local-addresses.ts'
+import { mustParseIp } from '../../../test/framework/builders/must-parse-ip.ts'
 
-const mustParseIp = (text: string): Ip => parseIp(text) ?? assert.fail(text)
 
 function makeLink(name: string, linkLocal: string | null, ...prefixes: readonly string[]): Link {
   const addresses = prefixes.map((text) => {

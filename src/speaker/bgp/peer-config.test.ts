@@ -7,8 +7,8 @@ import type { BgpPeerConfig } from '../../bgp/peer-config.ts'
 import type { Peer } from '../../model/peer/peer.ts'
 import { type Ip, parseIp } from '../../net/ip.ts'
 import { type BgpPeerContext, buildBgpPeerConfig } from './peer-config.ts'
+import { mustParseIp } from '../../../test/framework/builders/must-parse-ip.ts'
 
-const mustParseIp = (text: string): Ip => parseIp(text) ?? assert.fail(text)
 const ETH0 = buildLink({ mac: null, linkLocal: 'fe80::5', addresses: [{ address: '192.168.1.10', prefixBits: 24 }] })
 const CONTEXT: BgpPeerContext = {
   node: 'n1',

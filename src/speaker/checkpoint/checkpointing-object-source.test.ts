@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { afterEach, test } from 'node:test'
 import { MemoryApiServer } from '../../../test/framework/fake/memory-api-server.ts'
 import { waitTimerTicks } from '../../../test/framework/fake/timer-ticks.ts'
-import { pollUntil } from '../../../test/framework/netns/poll.ts'
+import { pollUntil, waitUntil } from '../../../test/framework/netns/poll.ts'
 import { SERVICES } from '../../kube/api-resources.ts'
 import { ObjectTrimmer } from '../../kube/trim-cached-objects.ts'
 import { type Clock, systemClock } from '../../lib/clock.ts'
@@ -95,12 +95,7 @@ function startSource(source: ObjectSource, path: string, overrides: SourceOverri
 const listNames = (known: ReadonlyMap<string, unknown>) =>
   [...known.keys()].map((key) => key.split('/')[2] ?? '').toSorted((a, b) => (a < b ? -1 : 1))
 const waitForWrites = () => waitTimerTicks(50)
-const waitUntil = (condition: () => boolean) =>
-  pollUntil(
-    () => condition() || undefined,
-    () => `timed out waiting for ${String(condition)}`,
-    60_000,
-  )
+const waitForDisk = (condition: () => boolean) => waitUntil(condition, String(condition), 60_000)
 const readStored = (path: string) => JSON.stringify(new CheckpointFile(path).read().objects)
 
 /** Runs a source with a responsive API server and stops it gracefully, leaving a checkpoint. */
@@ -182,7 +177,7 @@ test("the speaker's checkpoint contains later changes and deletions even without
   api.apply(makeService('b', '192.0.2.7'), makeService('c', '192.0.2.3'))
   api.delete('Service', 'default', 'a')
   // Simulates a kill after these writes, without the final flush.
-  await waitUntil(() => /^(?!.*192\.0\.2\.1")(?=.*192\.0\.2\.7).*192\.0\.2\.3/.test(readStored(path)))
+  await waitForDisk(() => /^(?!.*192\.0\.2\.1")(?=.*192\.0\.2\.7).*192\.0\.2\.3/.test(readStored(path)))
   const { started, known } = startSource(createBlockedSource(new MemoryApiServer()).source, path)
   await started
   assert.deepEqual(listNames(known), ['b', 'c'])
@@ -251,12 +246,12 @@ test("the speaker's checkpoint logs a warning and loses no change while the run 
   await started
   await waitForWrites()
   api.apply(makeService('b', '192.0.2.2'))
-  await waitUntil(() => known.size === 2 && log().includes('cannot be stored'))
+  await waitForDisk(() => known.size === 2 && log().includes('cannot be stored'))
   assert.deepEqual(listNames(known), ['a', 'b'])
   assert.match(log(), /cannot be stored; the next attempt is in 30 seconds.*ENOTDIR/)
   rmSync(path)
   mkdirSync(path)
-  await waitUntil(() => new CheckpointFile(join(path, 'state')).read().objects.length === 2)
+  await waitForDisk(() => new CheckpointFile(join(path, 'state')).read().objects.length === 2)
   await stop()
 })
 
@@ -322,7 +317,7 @@ test('the speaker abandons its on-disk checkpoint and logs once when more than 2
   api.apply(...Array.from({ length: 20_001 }, (_, index) => makeService(`s${index}`, '192.0.2.1')))
   const { started, log, stop } = startSource(api.createClient(), join(path, 'state'))
   await started
-  await waitUntil(() => log().includes('a restart will need the API server'))
+  await waitForDisk(() => log().includes('a restart will need the API server'))
   api.apply(makeService('b', '192.0.2.2'))
   await waitForWrites()
   assert.equal(log().match(/a restart will need the API server/g)?.length, 1)

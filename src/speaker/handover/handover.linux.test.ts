@@ -16,6 +16,7 @@ import { ReadinessChecks } from '../../server/readiness.ts'
 import { prepareRunDirectory } from '../../server/run-directory.ts'
 import { Handover, replyForSuccessor } from './handover.ts'
 import type { RolloutState } from './rollout.ts'
+import { waitUntil } from '../../../test/framework/netns/poll.ts'
 
 const ADDRESS = '127.0.0.1'
 
@@ -28,9 +29,6 @@ async function findFreePort(): Promise<number> {
   return address.port
 }
 
-async function waitUntil(holds: () => boolean | Promise<boolean>): Promise<void> {
-  while (!(await holds())) await sleep(5)
-}
 
 /** Creates the handover of one Pod. `state` is what its API server answers, and `restart` starts a new container. */
 function createPod(t: TestContext, port: number, state: RolloutState | null) {

@@ -2,7 +2,7 @@
 /** Causes the events of the BGP benchmark while a client uses the Services. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { applyObjects } from '../../framework/lifecycle/fixture.ts'
-import { runKubectl } from '../../framework/cluster/e2e-fixture.ts'
+import { runKubectl } from '../../framework/apiserver/kubectl.ts'
 import { type BgpEventResult, CONTROL_EVENT, GRACEFUL_RESTART_EVENTS } from './bgp-figures.ts'
 import {
   type BenchRouter,

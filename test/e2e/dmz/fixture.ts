@@ -12,15 +12,8 @@ import { CHART_DIRECTORY } from '../../../tools/generate/render-chart.ts'
 import { getNestedField } from '../../framework/apiserver/nested-field.ts'
 import type { ClusterNode, KubeProxyMode } from '../../framework/cluster/cluster-node.ts'
 import { buildE2eCluster, type E2eCluster } from '../../framework/cluster/e2e-cluster.ts'
-import {
-  applyYaml,
-  E2E_TIMEOUT_MS,
-  METALLB_NAMESPACE_ARGS,
-  retryUntilAccepted,
-  runKubectl,
-  waitForKubeProxy,
-  writeTempYaml,
-} from '../../framework/cluster/e2e-fixture.ts'
+import { applyYaml, E2E_TIMEOUT_MS, METALLB_NAMESPACE_ARGS, retryUntilAccepted, waitForKubeProxy, writeTempYaml } from '../../framework/cluster/e2e-fixture.ts'
+import { runKubectl } from '../../framework/apiserver/kubectl.ts'
 import { buildDownloadImage, buildFakeNginxImage, DOWNLOAD_IMAGE } from '../../framework/cluster/images.ts'
 import { pollUntil } from '../../framework/netns/poll.ts'
 import { run } from '../../framework/netns/run-command.ts'

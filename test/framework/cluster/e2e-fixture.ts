@@ -13,6 +13,7 @@ import { type ObjectLocation, waitForObjects } from '../apiserver/wait-for-objec
 import { createExpectationError, pollUntil } from '../netns/poll.ts'
 import { run } from '../netns/run-command.ts'
 import type { E2eCluster } from './e2e-cluster.ts'
+import { runKubectl } from '../apiserver/kubectl.ts'
 
 export const E2E_TIMEOUT_MS = 60_000
 const DEPLOY = join(import.meta.dirname, '../../../deploy/manifests')
@@ -20,10 +21,6 @@ const MANIFESTS = join(import.meta.dirname, '../../../demo/cluster/manifests')
 const NAMESPACE = 'metallb-system'
 export const METALLB_NAMESPACE_ARGS = ['-n', NAMESPACE] as const
 
-/** Runs kubectl as the administrator and returns its stdout. Throws a `CommandError` with its stderr on failure. */
-export async function runKubectl({ server }: E2eCluster, ...args: readonly string[]): Promise<string> {
-  return await run([server.kubectl, '--kubeconfig', server.kubeconfig, ...args])
-}
 
 /** Runs `kubectl apply -k deploy/manifests`. */
 export async function installMetallb(fixture: E2eCluster): Promise<void> {

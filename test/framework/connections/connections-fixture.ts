@@ -9,14 +9,8 @@ import { once } from 'node:events'
 import { join } from 'node:path'
 import { CHART_DIRECTORY, ensureHelmBinary } from '../../../tools/generate/render-chart.ts'
 import { buildE2eCluster, type E2eCluster } from '../cluster/e2e-cluster.ts'
-import {
-  applyYaml,
-  METALLB_NAMESPACE_ARGS,
-  retryUntilAccepted,
-  runKubectl,
-  waitForKubeProxy,
-  waitForLoadBalancerIp,
-} from '../cluster/e2e-fixture.ts'
+import { applyYaml, METALLB_NAMESPACE_ARGS, retryUntilAccepted, waitForKubeProxy, waitForLoadBalancerIp } from '../cluster/e2e-fixture.ts'
+import { runKubectl } from '../apiserver/kubectl.ts'
 import { buildEchoImage } from '../cluster/images.ts'
 import { disableChecksumOffload } from '../netns/checksum-offload.ts'
 import { run } from '../netns/run-command.ts'

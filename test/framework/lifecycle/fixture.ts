@@ -12,7 +12,7 @@ import { buildMetallbObject, buildService } from '../apiserver/object-builders.t
 import { CHART_UNDER_TEST } from '../cluster/chart-under-test.ts'
 import type { ClusterNode } from '../cluster/cluster-node.ts'
 import { buildE2eCluster, type E2eCluster } from '../cluster/e2e-cluster.ts'
-import { runKubectl } from '../cluster/e2e-fixture.ts'
+import { runKubectl } from '../apiserver/kubectl.ts'
 import { buildFakeNginxImage } from '../cluster/images.ts'
 import { eventually } from '../netns/poll.ts'
 import { getSandboxDirectory } from '../netns/sandbox.ts'

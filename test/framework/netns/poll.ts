@@ -42,10 +42,10 @@ export async function pollUntil<T>(
   }
 }
 
-/** Calls `pollUntil` for a boolean condition. `description` names the condition in the error. */
+/** Calls `pollUntil` for a boolean condition. `description` names it in the error, by default as its code. */
 export async function waitUntil(
   condition: () => boolean | Promise<boolean>,
-  description: string,
+  description = String(condition),
   timing?: PollTiming | number,
 ): Promise<void> {
   await pollUntil(

@@ -23,6 +23,8 @@ import { buildNativeTestTool } from '../netns/network-namespace.ts'
 import { waitUntil } from '../netns/poll.ts'
 import { run } from '../netns/run-command.ts'
 import { getSandboxDirectory, initSandbox } from '../netns/sandbox.ts'
+import { mustParseIp } from '../builders/must-parse-ip.ts'
+import { runIpBatch } from '../netns/ip-batch.ts'
 
 export const AGENT_BINARY = join(import.meta.dirname, '../../../build/native/nftables-agent')
 /** The agent logs a warning about a table only when it restores what another program has changed. */
@@ -34,7 +36,6 @@ export const NODES = [1, 2, 3, 4] as const
 export const TIMEOUT_MS = process.env['METALLB_EMULATED'] ? 300_000 : 30_000
 const DIRECTORY = getSandboxDirectory() ?? ''
 
-export const mustParseIp = (text: string): Ip => parseIp(text) ?? assert.fail(text)
 export const getNodeAddress = (node: number, family: IpFamily) =>
   mustParseIp(family === 'ipv4' ? `10.0.0.${node}` : `fd00::${node}`)
 export const buildNetnsCommand = (host: string, ...command: readonly string[]) => [
@@ -228,8 +229,6 @@ export async function buildNetworkWithOffload(uplinks: readonly string[] = ['cab
   ]
 }
 
-export const runIpBatch = (host: string, lines: readonly string[]) =>
-  run(['ip', '-n', host, '-batch', '-'], lines.join('\n'))
 const buildDefaultRoutes = (ipv4: string, ipv6: string) => [
   `route add default via ${ipv4}`,
   `route add ::/0 via ${ipv6}`,

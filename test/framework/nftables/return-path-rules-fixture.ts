@@ -25,17 +25,9 @@ import { NftablesAgentClient } from '../../../src/nftables-agent/agent-client.ts
 import type { AgentTable } from '../../../src/nftables-agent/agent-protocol.ts'
 import { disableChecksumOffload } from '../netns/checksum-offload.ts'
 import { run } from '../netns/run-command.ts'
-import {
-  applyNftScript,
-  buildNetnsCommand,
-  listNftObjects,
-  mustParseIp,
-  NftablesAgentFixture,
-  runIpBatch,
-  startOnHost,
-  TIMEOUT_MS,
-  waitForCondition,
-} from './conn-forwarding-fixture.ts'
+import { applyNftScript, buildNetnsCommand, listNftObjects, NftablesAgentFixture, startOnHost, TIMEOUT_MS, waitForCondition } from './conn-forwarding-fixture.ts'
+import { runIpBatch } from '../netns/ip-batch.ts'
+import { mustParseIp } from '../builders/must-parse-ip.ts'
 
 export const FAMILIES = ['ipv4', 'ipv6'] as const
 export const NODE = 'node-1'

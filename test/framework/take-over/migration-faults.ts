@@ -9,7 +9,8 @@ import type { Manifest } from '../apiserver/api-client.ts'
 import { getNestedField } from '../apiserver/nested-field.ts'
 import { buildMetallbObject, buildService } from '../apiserver/object-builders.ts'
 import type { ClusterNode } from '../cluster/cluster-node.ts'
-import { E2E_TIMEOUT_MS, METALLB_NAMESPACE_ARGS, runKubectl } from '../cluster/e2e-fixture.ts'
+import { E2E_TIMEOUT_MS, METALLB_NAMESPACE_ARGS } from '../cluster/e2e-fixture.ts'
+import { runKubectl } from '../apiserver/kubectl.ts'
 import { eventually } from '../netns/poll.ts'
 import {
   applyObjects,

@@ -14,13 +14,8 @@ import { quoteShellArgument } from '../../../src/lib/shell-argument.ts'
 import type { ApiServer } from '../apiserver/api-server.ts'
 import { getNestedField } from '../apiserver/nested-field.ts'
 import { buildE2eCluster, type E2eCluster } from '../cluster/e2e-cluster.ts'
-import {
-  applyDemoManifest,
-  applyYaml,
-  E2E_TIMEOUT_MS,
-  runKubectl,
-  waitForReadyPods,
-} from '../cluster/e2e-fixture.ts'
+import { applyDemoManifest, applyYaml, E2E_TIMEOUT_MS, waitForReadyPods } from '../cluster/e2e-fixture.ts'
+import { runKubectl } from '../apiserver/kubectl.ts'
 import { mention } from '../mention.ts'
 import { addHosts } from '../netns/bridge-network.ts'
 import type { HostConfig, NetnsHost } from '../netns/netns-host.ts'

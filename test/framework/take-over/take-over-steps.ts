@@ -6,14 +6,8 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { ensureHelmBinary } from '../../../tools/generate/render-chart.ts'
 import type { Manifest } from '../apiserver/api-client.ts'
 import { CHART_UNDER_TEST } from '../cluster/chart-under-test.ts'
-import {
-  runKubectl,
-  waitForClusterObject,
-  waitForKubeProxy,
-  waitForLoadBalancerIp,
-  waitForRespondingNode,
-  writeTempYaml,
-} from '../cluster/e2e-fixture.ts'
+import { waitForClusterObject, waitForKubeProxy, waitForLoadBalancerIp, waitForRespondingNode, writeTempYaml } from '../cluster/e2e-fixture.ts'
+import { runKubectl } from '../apiserver/kubectl.ts'
 import { mention } from '../mention.ts'
 import { monotonicMs } from '../netns/arp-claim-log.ts'
 import { StallMonitor } from '../netns/stall-monitor.ts'

@@ -17,7 +17,9 @@ import { startLinkMonitor } from '../../../src/os/link-monitor.ts'
 import { LoggedProcess } from '../../framework/netns/logged-process.ts'
 import { waitUntil } from '../../framework/netns/poll.ts'
 import { getSandboxDirectory } from '../../framework/netns/sandbox.ts'
-import { AGENT_BINARY, mustParseIp } from '../../framework/nftables/conn-forwarding-fixture.ts'
+import { AGENT_BINARY } from '../../framework/nftables/conn-forwarding-fixture.ts'
+import { mustParseIp } from '../../framework/builders/must-parse-ip.ts'
+import { runLocalIpBatch } from '../../framework/netns/ip-batch.ts'
 
 const RTM_GETLINK = 18
 const RTM_GETADDR = 22
@@ -28,7 +30,6 @@ const NODE_ADDRESS = '192.0.2.1'
 const LEADING_ADDRESSES = 600
 const DELETE_LEADING_ADDRESSES = `${RTM_GETADDR} ip -4 address flush dev lan scope host`
 
-const runIp = (...commands: readonly string[]) => execFileSync('ip', ['-batch', '-'], { input: commands.join('\n') })
 const findLan = (links: readonly Link[]) => links.find(({ name }) => name === 'lan')
 const listAddresses = (links: readonly Link[]) => findLan(links)?.addresses.map(({ address }) => address) ?? []
 
@@ -42,9 +43,10 @@ function addLan(t: TestContext): void {
     (_, index) => `address add 10.${index >> 8}.${index & 255}.1/24 dev lan scope host`,
   )
 
-  runIp('link add lan index 2 type veth peer name far index 2000')
-  t.after(() => runIp('link del lan'))
-  runIp(...leadingAddresses, `address add ${NODE_ADDRESS}/24 dev lan`)
+  runLocalIpBatch(['link add lan index 2 type veth peer name far index 2000'])
+  t.after(() => runLocalIpBatch(['link del lan']))
+  runLocalIpBatch([...leadingAddresses,
+`address add ${NODE_ADDRESS}/24 dev lan`])
 }
 
 function startMonitor(t: TestContext): LinkMonitor {
@@ -81,12 +83,12 @@ const FLAG_POSITIONS = [
 for (const { name, commands } of FLAG_POSITIONS) {
   test(`the link monitor loses no address in a dump that is marked as interrupted at ${name}`, async (t) => {
     addLan(t)
-    runIp(...commands)
+    runLocalIpBatch(commands)
     const monitor = startMonitor(t)
     const lists = recordLists(monitor)
 
     process.env['INTERRUPT_DUMP'] = DELETE_LEADING_ADDRESSES
-    runIp('link set lan mtu 1400')
+    runLocalIpBatch(['link set lan mtu 1400'])
     await waitUntil(() => listAddresses(monitor.list()).length === 1, 'the deleted addresses to vanish')
 
     assert.ok(lists.every((links) => listAddresses(links).includes(NODE_ADDRESS)))
@@ -108,12 +110,12 @@ test('the link monitor repeats its first dump if that is interrupted', (t) => {
 test('the link monitor reports no list from an interrupted dump of the links', async (t) => {
   // Linux 6.1 dumps a hash table with 256 buckets, in which these newer interfaces precede `lan`.
   addLan(t)
-  runIp(...[1, 2, 3, 4].map((pod) => `link add pod${pod} index ${256 * pod + 2} group 5 type veth`))
+  runLocalIpBatch([1, 2, 3, 4].map((pod) => `link add pod${pod} index ${256 * pod + 2} group 5 type veth`))
   const monitor = startMonitor(t)
   const lists = recordLists(monitor)
 
   process.env['INTERRUPT_DUMP'] = `${RTM_GETLINK} ip link del group 5`
-  runIp('link set lan mtu 1400')
+  runLocalIpBatch(['link set lan mtu 1400'])
   await waitUntil(() => monitor.list().length === 3 && findLan(monitor.list())?.mtu === 1400, 'the Pods to vanish')
 
   for (const links of lists) assert.deepEqual(links.map(({ name }) => name).toSorted(), ['far', 'lan', 'lo'])

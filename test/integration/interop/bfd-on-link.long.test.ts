@@ -23,13 +23,11 @@ import {
   buildNode,
   buildServiceWithEndpoint,
 } from '../../framework/interop/bgp-manifest-builders.ts'
+import { runIpBatch } from '../../framework/netns/ip-batch.ts'
 
 const LAUNCHER = join(import.meta.dirname, '../../../bin/metallb')
 const fixture = await BgpFixture.build(['dhcp6', 'cloud', 'port'].flatMap((name) => [name, `${name}-r`]))
 
-async function runIp(host: string, ...commands: readonly string[]): Promise<void> {
-  for (const command of commands) await fixture.host(host).run(['ip', ...command.split(' ')])
-}
 
 /** Starts a router that expects single-hop BFD, and a speaker. */
 async function startPair(host: string, family: 'ipv4' | 'ipv6', spec: object = {}) {
@@ -61,8 +59,9 @@ async function startPair(host: string, family: 'ipv4' | 'ipv6', spec: object = {
 await suite('the choice between single-hop and multihop BFD for on-link peers', { concurrency: true }, () => {
   test('a /128 address with an on-link route gets single-hop BFD and a link-local next hop', async () => {
     const nodeAddress = fixture.ipv6('dhcp6')
-    await runIp('dhcp6', `address del ${nodeAddress}/64 dev eth0`, `address add ${nodeAddress}/128 dev eth0 nodad`)
-    await runIp('dhcp6', 'route replace fd00::/64 dev eth0')
+    await runIpBatch('dhcp6', [`address del ${nodeAddress}/64 dev eth0`,
+`address add ${nodeAddress}/128 dev eth0 nodad`])
+    await runIpBatch('dhcp6', ['route replace fd00::/64 dev eth0'])
     const { router, waitFor } = await startPair('dhcp6', 'ipv6')
     assert.equal((await waitFor(isBgpAndBfdUp)).bfd?.link, 'eth0')
     const hasLinkLocal = async () => /next_hop: \S+ fe80:/.test(await router.runCommand('show route all')) || undefined
@@ -71,10 +70,10 @@ await suite('the choice between single-hop and multihop BFD for on-link peers', 
 
   test("a peer in the node's subnet uses multihop BFD while it is routed via a gateway, and single-hop BFD afterwards", async () => {
     const route = `${fixture.ipv4('cloud-r')} via 192.168.1.250`
-    await runIp('cloud', `route add ${route}`)
+    await runIpBatch('cloud', [`route add ${route}`])
     const { waitFor } = await startPair('cloud', 'ipv4')
     assert.equal((await waitFor(({ bfd }) => bfd !== null)).bfd?.link, null)
-    await runIp('cloud', `route del ${route}`)
+    await runIpBatch('cloud', [`route del ${route}`])
     assert.equal((await waitFor(isBgpAndBfdUp)).bfd?.link, 'eth0')
   })
 

@@ -23,6 +23,7 @@ import {
   TIMEOUT_MS,
   waitForIp,
 } from './network-daemons-fixture.ts'
+import { runIpBatch } from '../../framework/netns/ip-batch.ts'
 
 const ROUNDS = Number(process.env['METALLB_PROBE_ROUNDS'] ?? 2)
 /** Only the first node runs a speaker. The others are Nodes too, so the speaker probes them when it starts alone. */
@@ -53,8 +54,6 @@ const PACKETS = {
 
 const listTransitions = (log: string) => log.match(/Entering \w+ STATE/g)
 
-const runIp = (fixture: FailoverFixture, host: string, command: string) =>
-  fixture.host(host).run(['ip', ...command.split(' ')])
 
 /** Captures what the node sends, apart from VRRP itself. */
 async function startCapture(fixture: FailoverFixture): Promise<LoggedProcess> {
@@ -81,7 +80,7 @@ async function probeAll(fixture: FailoverFixture, addresses: readonly string[]):
 async function assertNeighbors(fixture: FailoverFixture, owners: ReadonlyMap<string, string>): Promise<number> {
   let count = 0
   for (const host of [DHCPCD, NETWORKD, 'client']) {
-    for (const [line, address = '', mac] of (await runIp(fixture, host, 'neighbor')).matchAll(
+    for (const [line, address = '', mac] of (await runIpBatch(host, ['neighbor'])).matchAll(
       /^(\S+) .*lladdr (\S+)/gm,
     )) {
       const owner = owners.get(address)
@@ -99,11 +98,11 @@ test("the speaker's probes and announcements cost no host an address, route or V
     join(fixture.manifests, 'peer.json'),
     JSON.stringify(buildBgpPeerManifest('router', { myASN: 64512, peerASN: 64513, interface: 'eth0' })),
   )
-  for (const host of [DHCPCD, NETWORKD]) await runIp(fixture, host, '-4 address flush dev eth0')
+  for (const host of [DHCPCD, NETWORKD]) await runIpBatch(host, ['-4 address flush dev eth0'])
   // The VRRP hosts must be routers. Otherwise keepalived's advertisements would lack the router flag, which deletes
   // routes (RFC 4861 §7.2.5), and the kernel's router solicitations would be mistaken for the speaker's.
   for (const host of [NODE, 'visitor']) await fixture.host(host).run(['sysctl', '-w', 'net.ipv6.conf.all.forwarding=1'])
-  await runIp(fixture, NODE, 'address add 2001:db8::11/64 dev eth0 nodad')
+  await runIpBatch(NODE, ['address add 2001:db8::11/64 dev eth0 nodad'])
   const dhcpcd = startDhcpcd(fixture, { host: DHCPCD, address: DHCPCD_ADDRESS, gateway: GATEWAY })
   startNetworkd(fixture, { host: NETWORKD, address: NETWORKD_ADDRESS, gateway: GATEWAY })
   for (const host of [NODE, 'visitor']) {
@@ -123,7 +122,7 @@ test("the speaker's probes and announcements cost no host an address, route or V
   // In the first phase, the speaker's node is the VRRP master.
   await fixture.start(NODE)
   await fixture.host('client').run(['sysctl', '-w', 'net.ipv6.conf.eth0.dad_transmits=3'])
-  await runIp(fixture, 'client', `address add ${TENTATIVE}/64 dev eth0`)
+  await runIpBatch('client', [`address add ${TENTATIVE}/64 dev eth0`])
   await probeAll(fixture, [TENTATIVE, DHCPCD_ADDRESS, NETWORKD_ADDRESS, '192.168.1.40', '203.0.113.7'])
   await waitForIp(fixture, 'client', ['-6 address show dev eth0 -tentative', TENTATIVE])
   assert.deepEqual(await probeFrom(fixture, PROBER, [DHCPCD_ADDRESS, NODE_ADDRESS]), [[fixture.getMac(DHCPCD)], null])
@@ -177,7 +176,7 @@ test("the speaker's probes and announcements cost no host an address, route or V
 
 test('the speaker reports a Linux router with proxy ARP and its default delay as a proxy, not as a conflict', async () => {
   const fixture = await createL2ProbeFixture({ nodes: [NODE], addresses: generateServiceAddresses(5) })
-  await runIp(fixture, 'visitor', 'address add 198.18.255.254/16 dev eth0')
+  await runIpBatch('visitor', ['address add 198.18.255.254/16 dev eth0'])
   const settings = ['ip_forward=1', 'conf.eth0.proxy_arp_pvlan=1', 'neigh.eth0.proxy_delay=80', 'conf.all.rp_filter=1']
   await fixture.host('visitor').run(['sysctl', '-w', ...settings.map((setting) => `net.ipv4.${setting}`)])
   const speaker = await fixture.start(NODE)

@@ -21,15 +21,14 @@ import {
   NAMESPACE,
 } from '../../framework/builders/model/kube-objects.ts'
 import { pollUntil } from '../../framework/netns/poll.ts'
+import { runLocalIpBatch } from '../../framework/netns/ip-batch.ts'
 
-const runIp = (commands: readonly string[], family = '-4') =>
-  execFileSync('ip', [family, '-batch', '-'], { input: commands.join('\n') })
 
 const NAMES = ['eth0', 'eth1', 'eth2']
-runIp(NAMES.flatMap((name) => [`link add ${name} type veth peer name far-${name}`, `link set far-${name} up`]))
-runIp(NAMES.map((name) => `link set ${name} up`))
-runIp(['link set lo up', 'address add 10.0.0.11/24 dev eth0', 'address add 10.1.0.11/24 dev eth1'])
-runIp(['address add fd00::11/64 dev eth0 nodad', 'address add fd01::11/64 dev eth1 nodad'], '-6')
+runLocalIpBatch(NAMES.flatMap((name) => [`link add ${name} type veth peer name far-${name}`, `link set far-${name} up`]))
+runLocalIpBatch(NAMES.map((name) => `link set ${name} up`))
+runLocalIpBatch(['link set lo up', 'address add 10.0.0.11/24 dev eth0', 'address add 10.1.0.11/24 dev eth1'])
+runLocalIpBatch(['address add fd00::11/64 dev eth0 nodad', 'address add fd01::11/64 dev eth1 nodad'], '-6')
 
 const [IPV4, IPV6] = ['10.1.0.16/28', 'fd01::100/120']
 const buildL2 = (addresses: readonly string[], pool: object = {}, advertisement: object = {}) => [
@@ -178,8 +177,8 @@ const CASES: readonly Case[] = [
 ]
 
 function resetRoutes(): void {
-  runIp(['route flush table all proto boot', 'route add default via 10.0.0.1', 'rule flush pref 100'])
-  runIp(['route flush table all proto boot', 'route add default via fd00::1', 'rule flush pref 100'], '-6')
+  runLocalIpBatch(['route flush table all proto boot', 'route add default via 10.0.0.1', 'rule flush pref 100'], '-4')
+  runLocalIpBatch(['route flush table all proto boot', 'route add default via fd00::1', 'rule flush pref 100'], '-6')
 }
 
 const monitor = startLinkMonitor()
@@ -211,8 +210,8 @@ function checkNode(objects: readonly KubeObject[]) {
 for (const { name, objects, ipv4 = [], ipv6 = [], expected, message } of CASES) {
   test(`the check of the return path reports ${expected || 'nothing'} for ${name}`, () => {
     resetRoutes()
-    runIp(ipv4)
-    runIp(ipv6, '-6')
+    runLocalIpBatch(ipv4, '-4')
+    runLocalIpBatch(ipv6, '-6')
     const findings = checkNode(objects).filter(({ code }) => ASYMMETRY_CODES.some((one) => one === code))
     assert.equal(findings.map(({ code, fix }) => `${code} ${/\[.*\]/.exec(fix)?.[0]}`).join(), expected)
     for (const { fix } of findings) assert.match(fix, GATEWAY_PATCH_PATTERN)

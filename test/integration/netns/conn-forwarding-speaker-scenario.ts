@@ -12,21 +12,8 @@ import { buildCoreObject, buildL2Advertisement, buildPoolObject } from '../../fr
 import { disableChecksumOffload } from '../../framework/netns/checksum-offload.ts'
 import { run } from '../../framework/netns/run-command.ts'
 import { getSandboxDirectory } from '../../framework/netns/sandbox.ts'
-import {
-  applyNftScript,
-  buildAddressCommands,
-  buildForwardingNetwork,
-  buildNetnsCommand,
-  countBrokenConnections,
-  destroySockets,
-  listNftObjects,
-  runIpBatch,
-  SERVICE_IPS,
-  startOnHost,
-  stopForwardingFixture,
-  TIMEOUT_MS,
-  waitForCondition,
-} from '../../framework/nftables/conn-forwarding-fixture.ts'
+import { applyNftScript, buildAddressCommands, buildForwardingNetwork, buildNetnsCommand, countBrokenConnections, destroySockets, listNftObjects, SERVICE_IPS, startOnHost, stopForwardingFixture, TIMEOUT_MS, waitForCondition } from '../../framework/nftables/conn-forwarding-fixture.ts'
+import { runIpBatch } from '../../framework/netns/ip-batch.ts'
 import {
   addTraffic,
   assertCountersMatchCapture,

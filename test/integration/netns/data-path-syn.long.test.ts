@@ -14,12 +14,12 @@ import { reserveSourcePort } from '../../../src/os/source-port-reservation.ts'
 import { buildService } from '../../framework/builders/plan/cluster-state-fixture.ts'
 import { mention } from '../../framework/mention.ts'
 import { buildDataPathNetwork, createProberForServices, NODE_MAC, runIn } from './data-path-fixture.ts'
+import { mustParseIp } from '../../framework/builders/must-parse-ip.ts'
 
 const FAMILIES = [
   { family: 'IPv4', source: '192.168.1.2', address: '198.18.0.1' },
   { family: 'IPv6', source: '2001:db8::2', address: '2001:db8:1::1' },
 ]
-const toIp = (text: string) => parseIp(text) ?? assert.fail(text)
 
 const network = await buildDataPathNetwork()
 const { links, link, pod } = network
@@ -49,7 +49,7 @@ function readTcpCounter(snmp: string, name: string): number {
 }
 
 for (const { family, source, address } of FAMILIES) {
-  const request = { link, source: toIp(source), mac: NODE_MAC, ip: toIp(address) }
+  const request = { link, source: mustParseIp(source), mac: NODE_MAC, ip: mustParseIp(address) }
   const results = new Map(CASES.map(({ port }) => [port, sender.send({ ...request, port })]))
   for (const { name, port, expected } of CASES) {
     test(`an ${family} probe through a node with ${name} ends with ${expected}`, async () =>
@@ -106,7 +106,7 @@ test('the application has accepted no probe, although it accepts a real connecti
 })
 
 test('reserveSourcePort rejects a port that is in use, and keeps other sockets off its own', async () => {
-  const source = toIp('192.168.1.2')
+  const source = mustParseIp('192.168.1.2')
   const server = createServer().listen(60_000)
   await once(server, 'listening')
   assert.throws(() => reserveSourcePort(source, 60_000), mention('cannot reserve', 'port'))

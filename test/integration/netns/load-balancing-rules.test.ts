@@ -16,25 +16,8 @@ import { parseCidr } from '../../../src/net/prefix.ts'
 import type { ForwardingEntry } from '../../../src/nftables-agent/agent-protocol.ts'
 import { run } from '../../framework/netns/run-command.ts'
 import { createSeededRandom } from '../../framework/seeded-random.ts'
-import {
-  applyNftScript,
-  buildForwardingList,
-  buildForwardingNetwork,
-  buildNetnsCommand,
-  countBrokenConnections,
-  destroySockets,
-  getNodeAddress,
-  listNftObjects,
-  NODES,
-  RESTORE_WARNING,
-  routeServicesToNode,
-  runIpBatch,
-  SERVICE_IPS,
-  startOnHost,
-  stopForwardingFixture,
-  TIMEOUT_MS,
-  waitForCondition,
-} from '../../framework/nftables/conn-forwarding-fixture.ts'
+import { applyNftScript, buildForwardingList, buildForwardingNetwork, buildNetnsCommand, countBrokenConnections, destroySockets, getNodeAddress, listNftObjects, NODES, RESTORE_WARNING, routeServicesToNode, SERVICE_IPS, startOnHost, stopForwardingFixture, TIMEOUT_MS, waitForCondition } from '../../framework/nftables/conn-forwarding-fixture.ts'
+import { runIpBatch } from '../../framework/netns/ip-batch.ts'
 import {
   buildSegment,
   buildStraySegments,

@@ -11,6 +11,7 @@ import { PARTITION_SWITCH } from '../../framework/netns/bridge-network.ts'
 import type { FailoverFixture } from '../../framework/netns/failover-fixture.ts'
 import { run } from '../../framework/netns/run-command.ts'
 import { createFailoverFixture, measureLongestReplyGapMs, startArpProber } from './failover-setup.ts'
+import { runIpBatch } from '../../framework/netns/ip-batch.ts'
 
 const NODES = ['node-1', 'node-2'] as const
 const [FIRST, SECOND] = NODES
@@ -19,8 +20,6 @@ const VRRP = { four: '192.168.1.90/24', six: '2001:db8::90/64' }
 const MAX_FAILOVER_MS = DETECTOR_GRACE_MS + 2000
 const QUIET_MS = 100
 
-const runIpBatch = (fixture: FailoverFixture, host: string, ...lines: readonly string[]) =>
-  fixture.host(host).run(['ip', '-batch', '-'], lines.join('\n'))
 
 /**
  * Starts keepalived. A master has priority 255 and starts immediately. A backup waits 30 s for it, which suffices on a
@@ -49,7 +48,8 @@ test('the speaker does not announce on the VMAC interfaces of a keepalived backu
     // Disable duplicate address detection, so that addresses are usable immediately.
     await fixture.host(host).run(['sysctl', '-w', 'net.ipv6.conf.default.accept_dad=0'])
     const linkLocal = `fe80::${fixture.getMac(host).slice(-2)}/64`
-    await runIpBatch(fixture, host, 'address flush dev eth0 scope link', `address add ${linkLocal} dev eth0 nodad`)
+    await runIpBatch(host, ['address flush dev eth0 scope link',
+`address add ${linkLocal} dev eth0 nodad`])
   }
   await startKeepalived(fixture, FIRST, 'BACKUP')
   await startKeepalived(fixture, 'visitor', 'MASTER')
@@ -95,9 +95,11 @@ async function addSecondLinks(fixture: FailoverFixture, prefix: string): Promise
     ...[1, 2].map((number) => `link set ${prefix}${number} master ${PARTITION_SWITCH} up`),
   ]
   await run(['ip', '-batch', '-'], commands.join('\n'))
-  await runIpBatch(fixture, FIRST, 'link set lan up')
+  await runIpBatch(FIRST, ['link set lan up'])
   const bridge = `link add lan address ${LAN_MACS[SECOND]} type bridge`
-  await runIpBatch(fixture, SECOND, bridge, 'link set member master lan up', 'link set lan up')
+  await runIpBatch(SECOND, [bridge,
+'link set member master lan up',
+'link set lan up'])
 }
 
 for (const { description, prefix, interfaces } of [
@@ -108,12 +110,12 @@ for (const { description, prefix, interfaces } of [
     const fixture = await createFailoverFixture({ nodes: NODES, interfaces })
     await addSecondLinks(fixture, prefix)
     for (const [at, node] of interfaces.length === 0 ? NODES.entries() : []) {
-      await runIpBatch(fixture, node, `address add 198.18.255.${at + 1}/16 dev lan`)
+      await runIpBatch(node, [`address add 198.18.255.${at + 1}/16 dev lan`])
     }
     await fixture.startAll()
 
     const toggleLink = (state: 'up' | 'down') => () => fixture.setLinkState(`${prefix}1`, state)
-    const changeBridgeMember = (change: string) => () => runIpBatch(fixture, SECOND, `link set member ${change}`)
+    const changeBridgeMember = (change: string) => () => runIpBatch(SECOND, [`link set member ${change}`])
     for (const { owner, successor, breakLink, restoreLink } of [
       { owner: FIRST, successor: SECOND, breakLink: toggleLink('down'), restoreLink: toggleLink('up') },
       {

@@ -14,19 +14,8 @@ import { mention } from '../../framework/mention.ts'
 import { LoggedProcess } from '../../framework/netns/logged-process.ts'
 import { run } from '../../framework/netns/run-command.ts'
 import { getSandboxDirectory } from '../../framework/netns/sandbox.ts'
-import {
-  applyNftScript,
-  buildForwardingNetwork,
-  buildNetnsCommand,
-  listNftObjects,
-  routeServicesToNode,
-  runIpBatch,
-  SERVICE_IPS,
-  startOnHost,
-  stopForwardingFixture,
-  TIMEOUT_MS,
-  waitForCondition,
-} from '../../framework/nftables/conn-forwarding-fixture.ts'
+import { applyNftScript, buildForwardingNetwork, buildNetnsCommand, listNftObjects, routeServicesToNode, SERVICE_IPS, startOnHost, stopForwardingFixture, TIMEOUT_MS, waitForCondition } from '../../framework/nftables/conn-forwarding-fixture.ts'
+import { runIpBatch } from '../../framework/netns/ip-batch.ts'
 
 const LAUNCHER = join(import.meta.dirname, '../../../bin/metallb')
 const DIRECTORY = getSandboxDirectory() ?? ''

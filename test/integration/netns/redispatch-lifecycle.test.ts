@@ -7,14 +7,8 @@ import { after, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { eventually } from '../../framework/netns/poll.ts'
 import { run } from '../../framework/netns/run-command.ts'
-import {
-  applyNftScript,
-  buildNetnsCommand,
-  listNftObjects,
-  runIpBatch,
-  SERVICE_IPS,
-  TIMEOUT_MS,
-} from '../../framework/nftables/conn-forwarding-fixture.ts'
+import { applyNftScript, buildNetnsCommand, listNftObjects, SERVICE_IPS, TIMEOUT_MS } from '../../framework/nftables/conn-forwarding-fixture.ts'
+import { runIpBatch } from '../../framework/netns/ip-batch.ts'
 import {
   addTable,
   buildChain,

@@ -29,6 +29,7 @@ import {
   waitForArpResponders,
   waitForGratuitousArp,
 } from './responder-links-fixture.ts'
+import { run } from '../../framework/netns/run-command.ts'
 
 function showIpv6Addresses(name: string): string {
   return execFileSync('ip', ['-6', 'address', 'show', 'dev', name], { encoding: 'utf8' })
@@ -37,11 +38,8 @@ function showIpv6Addresses(name: string): string {
 const countDescriptors = () => readdirSync('/proc/self/fd').length
 
 /** Runs 500 generated commands through `ip -batch` without blocking this thread. */
-async function runIpBatch(line: (i: number) => string): Promise<void> {
-  const child = spawn('ip', ['-batch', '-'], { stdio: ['pipe', 'inherit', 'inherit'] })
-  child.stdin.end(Array.from({ length: 500 }, (_, i) => line(i)).join(''))
-  const [code] = await once(child, 'exit')
-  assert.equal(code, 0)
+async function runForEachLink(line: (i: number) => string): Promise<void> {
+  await run(['ip', '-batch', '-'], Array.from({ length: 500 }, (_, i) => line(i)).join(''))
 }
 
 test('the responder announces and replies on an interface that is renamed to a configured name while up', async () => {
@@ -303,10 +301,10 @@ test("the speaker's network interface list batches the changes of 1,000 interfac
   deferCleanup(() => links.close())
   const times: number[] = []
   links.onChange(() => times.push(performance.now()))
-  await runIpBatch((i) => `link add a${i} group 5 type veth peer name b${i}\nlink set a${i} up\nlink set b${i} up\n`)
+  await runForEachLink((i) => `link add a${i} group 5 type veth peer name b${i}\nlink set a${i} up\nlink set b${i} up\n`)
   const countWorkingLinks = () => links.list().filter(({ name, up, carrier }) => name !== 'lo' && up && carrier).length
   await waitUntil(() => countWorkingLinks() === 1000, 'a thousand links')
-  await runIpBatch((i) => `link set b${i} down\n`)
+  await runForEachLink((i) => `link set b${i} down\n`)
   await waitUntil(() => countWorkingLinks() === 0, 'the last link to lose its carrier')
   runIp('link', 'del', 'group', '5') // Deletes all links at once while this thread is blocked.
   await waitUntil(() => links.list().every(({ name }) => name === 'lo'), 'all to be gone')

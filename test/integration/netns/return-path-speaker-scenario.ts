@@ -14,21 +14,8 @@ import { disableChecksumOffload } from '../../framework/netns/checksum-offload.t
 import type { LoggedProcess } from '../../framework/netns/logged-process.ts'
 import { run } from '../../framework/netns/run-command.ts'
 import { getSandboxDirectory } from '../../framework/netns/sandbox.ts'
-import {
-  applyNftScript,
-  buildAddressCommands,
-  buildForwardingNetwork,
-  buildNetnsCommand,
-  countBrokenConnections,
-  destroySockets,
-  listNftObjects,
-  runIpBatch,
-  SERVICE_IPS,
-  startOnHost,
-  stopForwardingFixture,
-  TIMEOUT_MS,
-  waitForCondition,
-} from '../../framework/nftables/conn-forwarding-fixture.ts'
+import { applyNftScript, buildAddressCommands, buildForwardingNetwork, buildNetnsCommand, countBrokenConnections, destroySockets, listNftObjects, SERVICE_IPS, startOnHost, stopForwardingFixture, TIMEOUT_MS, waitForCondition } from '../../framework/nftables/conn-forwarding-fixture.ts'
+import { runIpBatch } from '../../framework/netns/ip-batch.ts'
 
 const LAUNCHER = join(import.meta.dirname, '../../../bin/metallb')
 const DIRECTORY = getSandboxDirectory() ?? ''

@@ -24,21 +24,9 @@ import {
 import { buildTrafficMetrics } from '../../framework/builders/speaker/traffic-metrics-fixture.ts'
 import { pollUntil } from '../../framework/netns/poll.ts'
 import { run } from '../../framework/netns/run-command.ts'
-import {
-  applyNftScript,
-  buildAddressCommands,
-  buildKubeProxyRules,
-  buildNetnsCommand,
-  buildNetworkWithOffload,
-  listNftObjects,
-  mustParseIp,
-  routeServicesToNode,
-  runIpBatch,
-  SERVICE_IPS,
-  stopForwardingFixture,
-  TIMEOUT_MS,
-  waitForCondition,
-} from '../../framework/nftables/conn-forwarding-fixture.ts'
+import { applyNftScript, buildAddressCommands, buildKubeProxyRules, buildNetnsCommand, buildNetworkWithOffload, listNftObjects, routeServicesToNode, SERVICE_IPS, stopForwardingFixture, TIMEOUT_MS, waitForCondition } from '../../framework/nftables/conn-forwarding-fixture.ts'
+import { runIpBatch } from '../../framework/netns/ip-batch.ts'
+import { mustParseIp } from '../../framework/builders/must-parse-ip.ts'
 import { buildSctpInit, buildSegment, sendRawPackets, TCP_FLAGS } from '../../framework/nftables/conn-forwarding-forged-packets.ts'
 import {
   addTraffic,

@@ -5,7 +5,7 @@ import assert from 'node:assert/strict'
 import { before, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { buildE2eCluster, type E2eCluster } from '../../framework/cluster/e2e-cluster.ts'
-import { runKubectl } from '../../framework/cluster/e2e-fixture.ts'
+import { runKubectl } from '../../framework/apiserver/kubectl.ts'
 import { getSandboxDirectory } from '../../framework/netns/sandbox.ts'
 import { EXAMPLE, startArgoCd, syncWithPruning, waitForSync } from './argo-cd-fixture.ts'
 

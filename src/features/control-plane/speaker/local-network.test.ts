@@ -6,8 +6,8 @@ import { formatIp, parseIp } from '../../../net/ip.ts'
 import type { Link } from '../../../net/links.ts'
 import { formatCidr } from '../../../net/prefix.ts'
 import { findInterfaceWithVip, findLocalNetwork } from './local-network.ts'
+import { mustParseIp } from '../../../../test/framework/builders/must-parse-ip.ts'
 
-const parse = (text: string) => parseIp(text) ?? assert.fail(text)
 
 function build(name: string, cidrs: string, overrides: Partial<Link> = {}): Link {
   const addresses = cidrs.split(' ').map((cidr) => {
@@ -67,7 +67,7 @@ for (const { name, vip = '10.0.0.10', peers = ['10.0.0.11', '10.0.0.12'], links,
   },
 ]) {
   test(`findLocalNetwork ${name}`, () => {
-    const result = findLocalNetwork({ address: parse(vip), peers: peers.map(parse) }, links)
+    const result = findLocalNetwork({ address: mustParseIp(vip), peers: peers.map(mustParseIp) }, links)
     assert.match(
       result.ok
         ? `${formatIp(result.localIp)} in ${formatCidr(result.network)} on ${result.link.name}`
@@ -82,6 +82,6 @@ for (const { name, expected } of [
   { name: 'kube-ipvs0', expected: null },
 ]) {
   test(`findInterfaceWithVip ${expected ? 'finds' : 'ignores'} the VIP on ${name}`, () => {
-    assert.equal(findInterfaceWithVip(parse('10.0.0.10'), [ETH0, build(name, '10.0.0.10/32')]), expected)
+    assert.equal(findInterfaceWithVip(mustParseIp('10.0.0.10'), [ETH0, build(name, '10.0.0.10/32')]), expected)
   })
 }

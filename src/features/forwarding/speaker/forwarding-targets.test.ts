@@ -12,8 +12,8 @@ import type { Link } from '../../../net/links.ts'
 import { decodeForwardingMetadata, encodeForwardingMetadata } from '../../../plan/members/forwarding-metadata.ts'
 import { buildLocalForwardingMetadata, chooseForwardingTargets } from './forwarding-targets.ts'
 import { findIngressLinks } from './ingress-links.ts'
+import { mustParseIp } from '../../../../test/framework/builders/must-parse-ip.ts'
 
-const mustParseIp = (text: string): Ip => parseIp(text) ?? assert.fail(text)
 const makeLink = (name: string, address: string, prefixBits = 24): Link => ({
   ...UPLINK,
   name,

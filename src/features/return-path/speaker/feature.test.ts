@@ -9,11 +9,8 @@ import {
   buildPool,
   buildService,
 } from '../../../../test/framework/builders/plan/cluster-state-fixture.ts'
-import {
-  buildDmzModel,
-  buildNodeLink,
-  mustParseIp,
-} from '../../../../test/framework/builders/plan/return-path-fixture.ts'
+import { buildDmzModel, buildNodeLink } from '../../../../test/framework/builders/plan/return-path-fixture.ts'
+import { mustParseIp } from '../../../../test/framework/builders/must-parse-ip.ts'
 import { buildArpReply, SimArpProbeSocket } from '../../../../test/framework/fake/arp-probe-socket.ts'
 import { SimClock } from '../../../../test/framework/fake/clock.ts'
 import { buildLink } from '../../../../test/framework/fake/link-builder.ts'

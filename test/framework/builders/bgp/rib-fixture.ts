@@ -14,6 +14,7 @@ import type { Rib } from '../../../../src/bgp/rib.ts'
 import type { BgpRoute } from '../../../../src/bgp/route.ts'
 import { type Ip, parseIp } from '../../../../src/net/ip.ts'
 import { type Cidr, formatCidr, parseCidr } from '../../../../src/net/prefix.ts'
+import { mustParseIp } from '../must-parse-ip.ts'
 
 export type ReceivedPath = Readonly<{ attributes: PathAttributes; nextHops: readonly Ip[] }>
 
@@ -43,10 +44,6 @@ export function mustParseCidr(text: string): Cidr {
   return parseCidr(text) ?? assert.fail(text)
 }
 
-/** Parses an IP address, and fails the test if it is invalid. */
-export function mustParseIp(text: string): Ip {
-  return parseIp(text) ?? assert.fail(text)
-}
 
 export class FakeRibPeer {
   readonly #codecOptions: CodecOptions

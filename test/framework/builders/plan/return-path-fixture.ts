@@ -6,8 +6,8 @@ import { type Ip, parseIp } from '../../../../src/net/ip.ts'
 import type { Link } from '../../../../src/net/links.ts'
 import { buildLink } from '../../fake/link-builder.ts'
 import { buildClusterState, buildL2Advertisement, buildNode, buildPool } from './cluster-state-fixture.ts'
+import { mustParseIp } from '../must-parse-ip.ts'
 
-export const mustParseIp = (text: string): Ip => parseIp(text) ?? assert.fail(text)
 
 /** Builds the interface `eth<number>` with addresses such as `192.0.2.11/24`. */
 export function buildNodeLink(number: number, ...prefixes: readonly string[]): Link {

@@ -11,6 +11,7 @@ import type { BgpMessageCounts, BgpSessionStatus } from '../../../../src/bgp/ses
 import { type Ip, parseIp } from '../../../../src/net/ip.ts'
 import { parseCidr } from '../../../../src/net/prefix.ts'
 import type { BgpPeerDisplayConfig, BgpPeerStats } from '../../../../src/speaker/bgp/peer-stats.ts'
+import { mustParseIp } from '../must-parse-ip.ts'
 
 /** Reference time of the sample data: 2026-01-02T00:00:00Z. */
 export const NOW_MS = Date.UTC(2026, 0, 2)
@@ -210,9 +211,6 @@ function buildSentRoute(text: string, attributes: PathAttributes): AdvertisedRou
   return { prefix: mustParseCidr(text), outgoing: { key: '', family: 'ipv4', attributes, nextHops } }
 }
 
-function mustParseIp(text: string): Ip {
-  return parseIp(text) ?? assert.fail(text)
-}
 
 function mustParseCidr(text: string): ReturnType<typeof parseCidr> & {} {
   return parseCidr(text) ?? assert.fail(text)

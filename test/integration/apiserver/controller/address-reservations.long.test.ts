@@ -45,6 +45,7 @@ import {
   waitForAddress,
 } from '../../../framework/apiserver/controller-fixture.ts'
 import { RequestDelayingProxy } from './request-delaying-proxy.ts'
+import { buildShellEnv } from '../../../framework/apiserver/kubectl.ts'
 
 const RESERVATIONS = '/apis/ipam.metallb.io/v1alpha1/namespaces/metallb-system/addressreservations'
 const LEASE = '/apis/coordination.k8s.io/v1/namespaces/metallb-system/leases/metallb-controller'
@@ -84,11 +85,10 @@ async function killLeader(): Promise<void> {
  * space, and its stdout and stderr.
  */
 function runShell(command: string): Promise<string> {
-  const PATH = [BIN, dirname(server.kubectl), process.env['PATH']].join(delimiter)
   const KUBECONFIG = /\bmetallb move /.test(command) ? operatorKubeconfig : server.kubeconfig
   const options = {
     cwd: server.directory,
-    env: { ...process.env, PATH, KUBECONFIG, KUBECACHEDIR: server.directory },
+    env: { ...buildShellEnv(server), KUBECONFIG, KUBECACHEDIR: server.directory },
   }
   return new Promise((resolve) => {
     execFile('sh', ['-ec', command], options, (error, stdout, stderr) =>

@@ -31,6 +31,7 @@ import { runIp } from '../../../framework/netns/network-namespace.ts'
 import { pollUntil } from '../../../framework/netns/poll.ts'
 import { MemberlistFixture, NODE_NAMES } from '../../../framework/apiserver/speaker-memberlist-fixture.ts'
 import { getIngressIp, SERVICES_PATH } from '../../../framework/apiserver/controller-fixture.ts'
+import { buildShellEnv } from '../../../framework/apiserver/kubectl.ts'
 
 const STATES = '/apis/metallb.io/v1beta1/namespaces/metallb-system/configurationstates'
 const GATEWAY = '192.168.1.1'
@@ -86,8 +87,7 @@ function useNameServer(): void {
 
 /** Runs a shell command as an administrator would. Returns its stdout and stderr. */
 function runShell(command: string, input?: Manifest): string {
-  const PATH = [dirname(fixture.server.kubectl), process.env['PATH']].join(delimiter)
-  const env = { ...process.env, PATH, KUBECONFIG: fixture.server.kubeconfig }
+  const env = buildShellEnv(fixture.server)
   const { stdout, stderr } = spawnSync('sh', ['-c', command], { env, input: JSON.stringify(input), encoding: 'utf8' })
   return stdout + stderr
 }

@@ -7,15 +7,12 @@ import type { Manifest } from '../../../framework/apiserver/api-client.ts'
 import type { ApiServer } from '../../../framework/apiserver/api-server.ts'
 import { buildMetallbObject, buildPool } from '../../../framework/apiserver/object-builders.ts'
 import { ANNOTATION_WARNING_CASES } from './webhook-admission-steps.ts'
+import { tryKubectlSync } from '../../../framework/apiserver/kubectl.ts'
 
 const NAMESPACE_ARGS = ['--namespace', 'metallb-system']
 
-function kubectl({ kubeconfig, kubectl: program }: ApiServer, args: readonly string[], object?: Manifest) {
-  return spawnSync(program, [`--kubeconfig=${kubeconfig}`, ...args], {
-    input: JSON.stringify(object),
-    encoding: 'utf8',
-  })
-}
+const kubectl = (server: ApiServer, args: readonly string[], object?: Manifest) =>
+  tryKubectlSync(server, args, JSON.stringify(object))
 
 /**
  * Runs the cases as subtests of `t`. Controllers must be serving webhooks. `waitFor` polls a predicate until it

@@ -12,6 +12,7 @@ import { createServiceAccountUser } from '../../../framework/apiserver/credentia
 import { buildNamespace, buildPool } from '../../../framework/apiserver/object-builders.ts'
 import { createScratchDirectory } from '../../../framework/apiserver/scratch-directory.ts'
 import { mention } from '../../../framework/mention.ts'
+import { buildShellEnv } from '../../../framework/apiserver/kubectl.ts'
 
 const ROOT = join(import.meta.dirname, '../../../..')
 const READER = createServiceAccountUser('metallb-fleet-reader')
@@ -47,8 +48,7 @@ async function installPool(client: ApiClient, addresses: string): Promise<void> 
 
 /** Returns an environment with kubectl and the plugin in PATH. */
 function buildEnv(): NodeJS.ProcessEnv {
-  const PATH = [dirname(servers[0]?.kubectl ?? ''), join(ROOT, 'bin'), process.env['PATH']].join(delimiter)
-  return { ...process.env, PATH, KUBECONFIG: kubeconfig }
+  return buildShellEnv({ kubectl: servers[0]?.kubectl ?? '', kubeconfig })
 }
 
 function runShell(command: string) {

@@ -29,6 +29,7 @@ import {
   startLeader,
   waitForAddress,
 } from '../../../framework/apiserver/controller-fixture.ts'
+import { buildShellEnv } from '../../../framework/apiserver/kubectl.ts'
 
 const STEPS = parseSteps(readFileSync(join(import.meta.dirname, '../../../../docs/guides/backup.md'), 'utf8'))
 const LABELS = { 'app.kubernetes.io/component': 'controller' }
@@ -48,8 +49,7 @@ let server: ApiServer
 let controller: MetallbProcess | undefined
 
 async function runShell(script: string): Promise<string> {
-  const PATH = [dirname(server.kubectl), process.env['PATH']].join(delimiter)
-  const options = { cwd: server.directory, env: { ...process.env, PATH, KUBECONFIG: server.kubeconfig } }
+  const options = { cwd: server.directory, env: buildShellEnv(server) }
   return (await promisify(execFile)('bash', ['-euo', 'pipefail', '-c', script], options)).stdout
 }
 

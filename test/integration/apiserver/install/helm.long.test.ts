@@ -18,6 +18,7 @@ import { createScratchDirectory } from '../../../framework/apiserver/scratch-dir
 import { mention } from '../../../framework/mention.ts'
 import { renderParentChart } from '../../../framework/parent-chart.ts'
 import { enforcePodSecurityByDefault, registerInstallAndUninstallTests } from './install-and-uninstall-suite.ts'
+import { runKubectlSync } from '../../../framework/apiserver/kubectl.ts'
 
 type ValuesCase = Readonly<{ name: string; values: object; parent?: true; noticed?: readonly string[] }>
 const VALUES_CASES: readonly ValuesCase[] = parse(
@@ -27,21 +28,18 @@ const VALUES_CASES: readonly ValuesCase[] = parse(
 let server: ApiServer
 before(async () => {
   server = await startApiServer({ audit: false, flags: enforcePodSecurityByDefault() })
-  kubectl(['create', 'namespace', 'metallb-system'])
-  kubectl(['label', 'namespace', 'metallb-system', 'pod-security.kubernetes.io/enforce=privileged'])
+  runKubectlSync(server, ['create', 'namespace', 'metallb-system'])
+  runKubectlSync(server, ['label', 'namespace', 'metallb-system', 'pod-security.kubernetes.io/enforce=privileged'])
   apply(['ServiceMonitor', 'PodMonitor', 'PrometheusRule'].map(buildOperatorCrd))
-  kubectl(['wait', '--for=condition=Established', 'customresourcedefinitions', '--all'])
+  runKubectlSync(server, ['wait', '--for=condition=Established', 'customresourcedefinitions', '--all'])
 })
 after(async () => await server.stop())
 
-function kubectl(args: readonly string[], input = ''): string {
-  return execFileSync(server.kubectl, ['--kubeconfig', server.kubeconfig, ...args], { input, encoding: 'utf8' })
-}
 
 /** Uses server-side apply, as Helm 4 does. The API server then rejects unknown fields. */
 function apply(items: readonly object[], ...flags: readonly string[]): void {
   const list = JSON.stringify({ apiVersion: 'v1', kind: 'List', items })
-  kubectl(['apply', '--server-side', '--filename=-', ...flags], list)
+  runKubectlSync(server, ['apply', '--server-side', '--filename=-', ...flags], list)
 }
 
 /** Builds a schemaless CRD for a kind of the Prometheus operator. */
@@ -103,7 +101,7 @@ for (const { policy, value = 'speaker.connectionForwarding=auto', hasAgent } of 
   test(`Helm ${hasAgent ? 'adds' : 'omits'} the nftables agent with ${value} and ${JSON.stringify(policy)}`, (t) => {
     const scope = ['--namespace', 'metallb-system']
     apply([{ apiVersion: 'v1', metadata: { name: 'budget' }, ...policy }], ...scope)
-    t.after(() => kubectl(['delete', policy.kind, 'budget', ...scope]))
+    t.after(() => runKubectlSync(server, ['delete', policy.kind, 'budget', ...scope]))
     const install = ['install', 'metallb', CHART_DIRECTORY, '--dry-run=server', '--set', value]
     const [manifest = '', notes = ''] = runHelm(['--kubeconfig', server.kubeconfig, ...scope, ...install]).split(
       /^NOTES:$/m,
@@ -129,7 +127,7 @@ for (const { limit, values = 'rbac.create=true', requests } of [
   test(`Helm renders Pods that the LimitRange ${JSON.stringify(limit)} admits with ${values}`, (t) => {
     const scope = ['--namespace', 'metallb-system']
     apply([{ apiVersion: 'v1', metadata: { name: 'budget' }, ...buildLimitRange(limit) }], ...scope)
-    t.after(() => kubectl(['delete', 'LimitRange', 'budget', ...scope]))
+    t.after(() => runKubectlSync(server, ['delete', 'LimitRange', 'budget', ...scope]))
     const template = ['template', 'metallb', CHART_DIRECTORY, '--dry-run=server', `--set=crds.enabled=false,${values}`]
     const text = runHelm(['--kubeconfig', server.kubeconfig, ...scope, ...template])
     const objects = parseAllDocuments(text).flatMap((document): Manifest[] => document.toJS() ?? [])
@@ -158,7 +156,7 @@ test('the plugin reverts to the MetalLB 0.14 chart, which sets a caBundle field 
   const admin = { server, directory: createScratchDirectory('revert-to-metallb') }
   const caBundle = readFileSync(server.caFile, 'base64')
   const patch = JSON.stringify({ spec: { conversion: { webhook: { clientConfig: { caBundle } } } } })
-  kubectl(['patch', 'crd', 'bgppeers.metallb.io', '--field-manager=MetalLB', '--type=merge', '--patch', patch])
+  runKubectlSync(server, ['patch', 'crd', 'bgppeers.metallb.io', '--field-manager=MetalLB', '--type=merge', '--patch', patch])
   assert.throws(
     () => runHelmForNotes('upgrade', 'metallb', createUpstreamChart(admin, '0.14.9')),
     /conflict with "MetalLB".*caBundle/s,
@@ -170,10 +168,10 @@ test('the plugin reverts to the MetalLB 0.14 chart, which sets a caBundle field 
   await revertToMetallb(admin, ensureHelmBinary(), '0.14.9')
 
   const getArgs = ['--namespace', 'metallb-system', 'get']
-  assert.equal(kubectl([...getArgs, 'poddisruptionbudgets', '-o', 'name']), '')
-  const strategy = kubectl([...getArgs, 'daemonset', 'metallb-speaker', '-o', 'jsonpath={.spec.updateStrategy.type}'])
+  assert.equal(runKubectlSync(server, [...getArgs, 'poddisruptionbudgets', '-o', 'name']), '')
+  const strategy = runKubectlSync(server, [...getArgs, 'daemonset', 'metallb-speaker', '-o', 'jsonpath={.spec.updateStrategy.type}'])
   assert.equal(strategy, 'RollingUpdate')
-  assert.match(kubectl([...getArgs, 'ipaddresspools', '-o', 'name']), /\/lan$/m)
+  assert.match(runKubectlSync(server, [...getArgs, 'ipaddresspools', '-o', 'name']), /\/lan$/m)
 })
 
 registerInstallAndUninstallTests(() => server)

@@ -19,6 +19,7 @@ import { createNode } from '../../../framework/apiserver/object-builders.ts'
 import { createScratchDirectory } from '../../../framework/apiserver/scratch-directory.ts'
 import { parseCodeBlocks } from '../../../framework/markdown-blocks.ts'
 import { eventually, pollUntil } from '../../../framework/netns/poll.ts'
+import { runKubectl } from '../../../framework/apiserver/kubectl.ts'
 
 const ROOT = join(import.meta.dirname, '../../../..')
 const PDB_PATH = '/apis/policy/v1/namespaces/metallb-system/poddisruptionbudgets/metallb-controller'
@@ -81,10 +82,7 @@ async function runFakeKubelets(): Promise<void> {
   }
 }
 
-async function kubectl(...args: readonly string[]): Promise<string> {
-  const commonFlags = ['--kubeconfig', server.kubeconfig, '--namespace', 'metallb-system']
-  return (await promisify(execFile)(server.kubectl, [...commonFlags, ...args])).stdout
-}
+const kubectl = (...args: readonly string[]) => runKubectl({ server }, '--namespace', 'metallb-system', ...args)
 
 /** Installs or upgrades the chart with these `--set` values, and waits until all controllers run. */
 async function install(...values: readonly string[]): Promise<void> {

@@ -17,6 +17,7 @@ import { TENANT_ACCOUNT, testFleetAnnotationPolicy } from '../fleet/fleet-annota
 import { writeDebugKustomization } from '../../../framework/apiserver/debug-kustomization.ts'
 import { MOVED_ACCOUNTS, testGuardCompatibility } from './guard-compatibility-suite.ts'
 import { testStolenTokens } from './stolen-token-suite.ts'
+import { runKubectlSync } from '../../../framework/apiserver/kubectl.ts'
 
 const ROOT = join(import.meta.dirname, '../../../..')
 const MANIFESTS_DIRECTORY = join(ROOT, 'deploy/manifests')
@@ -37,9 +38,7 @@ before(async () => {
 })
 after(async () => await server.stop())
 
-function kubectl(...args: readonly string[]): string {
-  return execFileSync(server.kubectl, ['--kubeconfig', server.kubeconfig, ...args], { encoding: 'utf8' })
-}
+const kubectl = (...args: readonly string[]) => runKubectlSync(server, args)
 
 /** Parses YAML into a map that is keyed and sorted by kind and name, because kubectl reorders objects. */
 function parseObjectsByName(text: string): Map<string, Manifest> {

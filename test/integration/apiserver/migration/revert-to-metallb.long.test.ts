@@ -14,6 +14,7 @@ import { createUpstreamChart } from '../../../framework/take-over/take-over-fixt
 import { type ApiServer, startApiServer } from '../../../framework/apiserver/api-server.ts'
 import { createScratchDirectory } from '../../../framework/apiserver/scratch-directory.ts'
 import { mention } from '../../../framework/mention.ts'
+import { runKubectlSync } from '../../../framework/apiserver/kubectl.ts'
 
 const PLUGIN = join(import.meta.dirname, '../../../../bin/kubectl-metallb')
 const NAMESPACE = 'metallb-system'
@@ -48,11 +49,7 @@ function helm(...args: readonly string[]): string {
   return runHelm(['--kubeconfig', server.kubeconfig, '--namespace', NAMESPACE, ...args])
 }
 
-function kubectl(...args: readonly string[]): string {
-  return execFileSync(server.kubectl, ['--kubeconfig', server.kubeconfig, '-n', NAMESPACE, ...args], {
-    encoding: 'utf8',
-  })
-}
+const kubectl = (...args: readonly string[]) => runKubectlSync(server, ['-n', NAMESPACE, ...args])
 
 function getJson(kind: string, name: string) {
   return JSON.parse(kubectl('get', kind, name, '-o', 'json'))

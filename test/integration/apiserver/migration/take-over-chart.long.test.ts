@@ -10,6 +10,7 @@ import { CHART_DIRECTORY, runHelm } from '../../../../tools/generate/render-char
 import { createUpstreamChart } from '../../../framework/take-over/take-over-fixture.ts'
 import { type ApiServer, startApiServer } from '../../../framework/apiserver/api-server.ts'
 import { createScratchDirectory } from '../../../framework/apiserver/scratch-directory.ts'
+import { tryKubectlSync } from '../../../framework/apiserver/kubectl.ts'
 
 const NAMESPACE = 'metallb-system'
 const directory = createScratchDirectory('take-over-chart')
@@ -36,10 +37,7 @@ function helm(...args: readonly string[]): string {
   return runHelm(['--kubeconfig', server.kubeconfig, '--namespace', NAMESPACE, ...args])
 }
 
-function kubectl(command: string): string {
-  const args = ['--kubeconfig', server.kubeconfig, '--namespace', NAMESPACE, ...command.split(' ')]
-  return spawnSync(server.kubectl, args, { encoding: 'utf8' }).stdout
-}
+const kubectl = (command: string) => tryKubectlSync(server, ['-n', NAMESPACE, ...command.split(' ')]).stdout
 
 function buildFrrConfiguration(name: string, node?: string) {
   const spec = node === undefined ? {} : { nodeSelector: { matchLabels: { 'kubernetes.io/hostname': node } } }

@@ -24,6 +24,7 @@ import { mention } from '../../../framework/mention.ts'
 import { runIp } from '../../../framework/netns/network-namespace.ts'
 import { NODE_NAME, startInstalledCluster, startPod } from '../install/installation-fixture.ts'
 import { StubBgpRouter } from './stub-bgp-router.ts'
+import { runKubectl } from '../../../framework/apiserver/kubectl.ts'
 
 const SESSIONS = '/apis/metallb.io/v1beta1/namespaces/metallb-system/bgpsessionstates'
 const PEERS = '/apis/metallb.io/v1beta2/namespaces/metallb-system/bgppeers'
@@ -58,10 +59,7 @@ async function startComponent(program: 'controller' | 'speaker', port: number): 
   return started
 }
 
-async function kubectl(...args: readonly string[]): Promise<string> {
-  const argv = ['--kubeconfig', server.kubeconfig, ...args]
-  return (await promisify(execFile)(server.kubectl, argv)).stdout
-}
+const kubectl = (...args: readonly string[]) => runKubectl({ server }, ...args)
 
 function buildPasswordSecret(password: string): Manifest {
   const metadata = { name: 'tor', namespace: 'metallb-system' }

@@ -18,6 +18,7 @@ import { monotonicMs } from '../../../framework/netns/arp-claim-log.ts'
 import { runIp } from '../../../framework/netns/network-namespace.ts'
 import { ArpProber } from '../../../framework/netns/arp-prober.ts'
 import { MemberlistFixture, type NodeName } from '../../../framework/apiserver/speaker-memberlist-fixture.ts'
+import { buildShellEnv } from '../../../framework/apiserver/kubectl.ts'
 
 const ROOT = join(import.meta.dirname, '../../../..')
 const MAX_GAP_ERROR_MS = 300
@@ -42,9 +43,7 @@ after(async () => {
 
 /** Runs a command line with kubectl and its plugin on the PATH, and returns the output. */
 function runShell(command: string): string {
-  const { kubectl, kubeconfig } = fixture.server
-  const PATH = [dirname(kubectl), join(ROOT, 'bin'), process.env['PATH']].join(':')
-  const env = { ...process.env, PATH, KUBECONFIG: kubeconfig }
+  const env = buildShellEnv(fixture.server)
   return spawnSync('bash', ['-c', `exec 2>&1; ${command}`], { env, encoding: 'utf8' }).stdout
 }
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Describes the packets of the search, and encodes them. */
 import { encodeIpToBytes } from '../../../../src/net/ip-bytes.ts'
-import { mustParseIp } from '../../../framework/nftables/conn-forwarding-fixture.ts'
+import { mustParseIp } from '../../../framework/builders/must-parse-ip.ts'
 import { computeChecksum, encodeWords, TCP_FLAGS } from '../../../framework/nftables/conn-forwarding-forged-packets.ts'
 import { type AddressName, type Endpoint, type Family, getAddress, type Ingress, POD_PORT } from './topology.ts'
 

@@ -11,7 +11,8 @@
  */
 import { disableChecksumOffload } from '../../../framework/netns/checksum-offload.ts'
 import { run } from '../../../framework/netns/run-command.ts'
-import { buildNetnsCommand, runIpBatch } from '../../../framework/nftables/conn-forwarding-fixture.ts'
+import { buildNetnsCommand } from '../../../framework/nftables/conn-forwarding-fixture.ts'
+import { runIpBatch } from '../../../framework/netns/ip-batch.ts'
 
 export const FAMILIES = ['ipv4', 'ipv6'] as const
 export const NODES = [1, 2] as const

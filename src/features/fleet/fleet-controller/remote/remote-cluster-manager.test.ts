@@ -10,6 +10,7 @@ import { createLog } from '../../../../lib/log.ts'
 import { ClusterConnectivityTracker } from './connectivity.ts'
 import { readRemoteMemberStatuses } from './read-member-status.ts'
 import { RemoteClusterManager } from './remote-cluster-manager.ts'
+import { waitUntil } from '../../../../../test/framework/netns/poll.ts'
 
 /** A clock that runs five times as fast. Request timeouts are not affected. */
 const fastClock: Clock = {
@@ -66,13 +67,6 @@ function buildSecret(url: string): KubeObject {
   return { apiVersion: 'v1', kind: 'Secret', metadata, data: { kubeconfig } }
 }
 
-async function waitUntil(condition: () => boolean): Promise<void> {
-  const endMs = performance.now() + 20_000
-  while (!condition()) {
-    assert.ok(performance.now() < endMs, `timed out waiting for ${String(condition)}`)
-    await sleep(20)
-  }
-}
 
 const CASES: readonly (readonly [string, string, Handler, string, RegExp])[] = [
   [
