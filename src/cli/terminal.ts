@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Formats the CLI's terminal output: line width, colors and word wrapping. */
 import { styleText } from 'node:util'
+import { Help } from 'commander'
 import { escapeForTerminal } from '../lib/terminal-escape.ts'
 
 export type TerminalLayout = Readonly<{
@@ -42,23 +43,12 @@ export function escapeStyledText(text: string): string {
   return parts.map((part, index) => (index % 2 === 0 ? escapeForTerminal(part) : part)).join('')
 }
 
+const WRAPPER = Object.assign(new Help(), { minWidthToWrap: 0 })
+
 /** Word-wraps text to `width` columns and indents each line. A word longer than a line is not split. */
 export function wrapText(text: string, { width, indent }: Readonly<{ width: number; indent: number }>): string[] {
-  const lines: string[] = []
-  let line = ''
-  for (const word of text.split(' ')) {
-    if (line === '') {
-      line = word
-    } else if (indent + line.length + 1 + word.length > width) {
-      lines.push(line)
-      line = word
-    } else {
-      line += ` ${word}`
-    }
-  }
-  lines.push(line)
-
-  return lines.map((content) => ' '.repeat(indent) + content)
+  const lines = WRAPPER.boxWrap(text.trimStart(), width - indent).split('\n')
+  return lines.map((line) => ' '.repeat(indent) + line)
 }
 
 /** Writes text to stdout with control characters escaped. Resolves once it is flushed, with false if that failed. */
