@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The step of `make cluster-demo` that shows a client's requests while the announcing node and its Pod are dead. */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { ANSWER_TIMEOUT_MS, countOutcomes, SLOW_ANSWER_MS } from '../../test/framework/connections/connections.ts'
+import { runKubectl } from '../../test/framework/apiserver/kubectl.ts'
 import { isNodeReady } from '../../test/framework/cluster/e2e-cluster.ts'
 import { E2E_TIMEOUT_MS, waitForRespondingNode } from '../../test/framework/cluster/e2e-fixture.ts'
-import { runKubectl } from '../../test/framework/apiserver/kubectl.ts'
+import { ANSWER_TIMEOUT_MS, countOutcomes, SLOW_ANSWER_MS } from '../../test/framework/connections/connections.ts'
 import { createExpectationError, pollUntil } from '../../test/framework/netns/poll.ts'
 import type { DemoLogger } from '../run-steps.ts'
 import type { ClusterDemo } from './polling-client.ts'

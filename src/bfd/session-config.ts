@@ -58,7 +58,7 @@ export function groupConfigsBySession(configs: readonly BfdSessionConfig[]): Rea
 }
 
 /** Returns the key that identifies a BFD session. Configs with equal keys share one session. */
-export function formatBfdSessionKey(config: BfdSessionConfig): string {
+function formatBfdSessionKey(config: BfdSessionConfig): string {
   return `${formatRemoteEndpointKey(config)} ${config.local}`
 }
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { parseIp } from '../net/ip.ts'
+import { mustParseIp } from '../../test/framework/builders/must-parse-ip.ts'
 import { type AddressFamily, INITIAL_CODEC_OPTIONS, type PathAttributes } from './codec/message-types.ts'
 import {
   buildOutboundAttributes,
@@ -10,7 +10,6 @@ import {
   type RouteSuppressionReason,
 } from './outbound-attributes.ts'
 import type { BgpPath } from './route.ts'
-import { mustParseIp } from '../../test/framework/builders/must-parse-ip.ts'
 
 const IPV4 = mustParseIp('192.0.2.1')
 const IPV6 = mustParseIp('2001:db8::1')

@@ -2,7 +2,7 @@
 /** Formats a command's result for `-o json`, `-o yaml` and `-o jsonpath=TEMPLATE`. */
 import { formatJsonOutput } from './exit-codes-and-output.ts'
 
-export const JSONPATH_PREFIX = 'jsonpath='
+const JSONPATH_PREFIX = 'jsonpath='
 
 /** Reports whether an output format is meant for programs, so that stdout must contain nothing but the result. */
 export function isStructuredFormat(format: string): boolean {

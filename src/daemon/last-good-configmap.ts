@@ -13,7 +13,7 @@ import type { ConfigMapContent } from './configmap-publisher.ts'
 
 export type KubeApiWithNamespace = Readonly<{ api: Pick<KubeApi, 'request'>; namespace: string }>
 
-export type UnreadableConfigErrorDetails = Readonly<{ code: 'unreadableConfiguration' }>
+type UnreadableConfigErrorDetails = Readonly<{ code: 'unreadableConfiguration' }>
 
 /** Name of the ConfigMap in which the leading controller stores the last valid configuration. */
 export const LAST_GOOD_CONFIG_MAP = 'metallb-last-valid'

@@ -13,7 +13,7 @@ export type Warning = Pick<Finding, 'severity' | 'concerns' | 'pools'> & Readonl
 const MAX_ANNOTATED_OBJECTS = 20
 
 /** Reports whether only administrators can write an object, so that its annotation may acknowledge warnings. */
-export function canAcknowledge({ apiVersion, kind, metadata }: KubeObject, namespace: string): boolean {
+function canAcknowledge({ apiVersion, kind, metadata }: KubeObject, namespace: string): boolean {
   return kind === 'Node'
     ? apiVersion === 'v1'
     : apiVersion.startsWith('metallb.io/') && metadata.namespace === namespace

@@ -18,7 +18,7 @@ const LOOPBACK_HINT = 'If the application listens only on 127.0.0.1, make it lis
  * Explains why a Service has no ready Pod, and how to fix that. The message is '' if a Pod is ready or the Pod list is
  * incomplete.
  */
-export function diagnoseUnreadyPods(
+function diagnoseUnreadyPods(
   { selector, pods, isComplete }: ServiceBackends,
   nodes: Iterable<Node>,
   namespace: string,

@@ -38,8 +38,8 @@ export type AccessReport = Readonly<{
 }>
 
 /** Size limits of `status.accessProblems` in the ConfigurationState CRD. */
-export const MAX_ACCESS_PROBLEMS = 128
-export const MAX_ACCESS_TEXT_LENGTH = 300
+const MAX_ACCESS_PROBLEMS = 128
+const MAX_ACCESS_TEXT_LENGTH = 300
 /**
  * Reason and annotation of the Event in which a daemon reports its problems if it cannot write its ConfigurationState.
  */

@@ -26,7 +26,7 @@ export const ACCESS_PROBLEM_CODES = [
 ] as const
 
 /** The codes with which the controller says why the default pool differs from `--addresses`. */
-export const DEFAULT_POOL_CODES = ['defaultPoolNotApplied', 'defaultPoolRangeInUse'] as const
+const DEFAULT_POOL_CODES = ['defaultPoolNotApplied', 'defaultPoolRangeInUse'] as const
 
 export type DefaultPoolWarning = Readonly<{ code: (typeof DEFAULT_POOL_CODES)[number]; message: string }>
 

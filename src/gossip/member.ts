@@ -35,7 +35,7 @@ export type IndirectReachabilityPath = Readonly<{ way: 'tcp' | 'bfd' }> | Readon
 export type MemberView = Readonly<Omit<Member, 'address' | 'versions'> & { address: string }>
 
 /** Maximum length of a member name in bytes. This is the limit for DNS names, and therefore for Node names. */
-export const MAX_MEMBER_NAME_BYTES = 253
+const MAX_MEMBER_NAME_BYTES = 253
 /** Maximum size of a member's metadata in bytes, as in memberlist. */
 export const MAX_MEMBER_META_BYTES = 512
 /** Highest incarnation number, which is a 32-bit field on the wire. */

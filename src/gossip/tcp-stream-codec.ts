@@ -16,7 +16,7 @@ import { MsgpackScanner, MsgpackWriter } from './msgpack.ts'
 import { encodeLabelHeader, type GossipWireConfig, unwrapCompressed, wrapCompressed } from './udp-packet-codec.ts'
 
 /** Maximum size of a gossip stream in bytes, both as received and after decompression, as in memberlist. */
-export const MAX_GOSSIP_STREAM_BYTES = 20 * 1024 * 1024
+const MAX_GOSSIP_STREAM_BYTES = 20 * 1024 * 1024
 /**
  * Lower bound of the stream size limit in bytes. It fits the state of a thousand typical members, because a new member
  * might not know the cluster size yet.

@@ -8,12 +8,12 @@
  * Number of consecutive successful probes after which a health check passes. A single success may come from a server in
  * a crash loop.
  */
-export const SUCCESS_THRESHOLD = 2
+const SUCCESS_THRESHOLD = 2
 /**
  * Number of consecutive failed probes after which a health check fails. At one probe every 2 s this takes 6 s, and a
  * single lost probe has no effect.
  */
-export const FAILURE_THRESHOLD = 3
+const FAILURE_THRESHOLD = 3
 
 /** Status of a health check. It is `unknown` until either threshold has been reached. */
 export type HealthCheckStatus = 'unknown' | 'passing' | 'failing'

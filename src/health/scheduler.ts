@@ -16,7 +16,7 @@ import {
   INITIAL_HEALTH_CHECK_STATE,
 } from './fsm.ts'
 
-export type { HealthCheckStatus, HealthProbeResult } from './fsm.ts'
+export type { HealthProbeResult } from './fsm.ts'
 
 /** Target of a health check, which is probed with `GET http://<node address>:<port><path>`. */
 export type HealthCheckTarget = Readonly<{ port: number; path: string }>

@@ -258,7 +258,7 @@ export function validateReservation(table: AllocationTable, reservation: Reserva
  * Returns why the Service must not use the reservation, as a phrase that follows the reservation's name, or null if it
  * may.
  */
-export function checkReservationAccess(
+function checkReservationAccess(
   table: AllocationTable,
   { service, sharing }: AllocationRequest,
   reservation: Reservation,

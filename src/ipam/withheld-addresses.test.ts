@@ -21,14 +21,13 @@ import {
   buildPoolObject,
   NAMESPACE,
 } from '../../test/framework/builders/model/kube-objects.ts'
+import { mustParseIp } from '../../test/framework/builders/must-parse-ip.ts'
 import { loadConfig } from '../model/config/load-config.ts'
 import type { HostUsingPoolAddress } from '../model/node/node-network.ts'
 import type { Pool } from '../model/pool/pool.ts'
 import { PoolIndex } from '../model/pool/pool-index.ts'
 import type { Service } from '../model/service/service.ts'
-import { parseIp } from '../net/ip.ts'
 import { buildExcludedAddresses, findAssignedInfrastructureAddress } from './infrastructure-addresses.ts'
-import { mustParseIp } from '../../test/framework/builders/must-parse-ip.ts'
 
 const NODES = new Map([['n', { name: 'n', addresses: [mustParseIp('192.0.2.11'), mustParseIp('192.0.2.12')] }]])
 const PEERS = ['192.0.2.2', '192.0.2.12'].map((text) => ({ name: 'tor', address: mustParseIp(text), port: 179 }))

@@ -76,7 +76,7 @@ export type AdmissionDecision = Readonly<{
   warnings: readonly string[]
 }>
 
-export type UnconvertedObject = Readonly<{
+type UnconvertedObject = Readonly<{
   apiVersion: string
   metadata: Readonly<{ annotations?: Readonly<Record<string, string>> }>
   [section: string]: unknown

@@ -74,7 +74,7 @@ export type StatusWriterOptions = Readonly<{
  * Error details of a write that was not sent because this replica does not hold the Lease or is past its renew
  * deadline.
  */
-export type NotLeaderErrorDetails = Readonly<{ code: 'notLeading' }>
+type NotLeaderErrorDetails = Readonly<{ code: 'notLeading' }>
 
 /** Upper limit of the delay that one Retry-After header can cause. */
 const MAX_RETRY_AFTER_MS = 60_000

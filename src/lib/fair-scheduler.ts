@@ -11,7 +11,7 @@ import { OperationalError } from './errors.ts'
 import { runTimeSlice } from './steps.ts'
 
 /** Error details of a scheduled task whose connection closed before it could run. */
-export type ConnectionClosedDetails = Readonly<{ code: 'gone' }>
+type ConnectionClosedDetails = Readonly<{ code: 'gone' }>
 
 /**
  * Runs a synchronous task when the fair scheduler selects it. Rejects with the task's error, or with OperationalError

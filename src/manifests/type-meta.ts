@@ -10,7 +10,7 @@ import { MAX_QUOTED_CHARS, quoteForMessage } from './decode-text.ts'
 import { isClusterScoped, isMetallbCrdGroup, isMetallbIoGroup } from './kinds.ts'
 import type { ManifestProblemCode } from './problem-codes.ts'
 
-export type InvalidObject = Diagnostic<ManifestProblemCode> & Readonly<{ object: ObjectRef; field: string }>
+type InvalidObject = Diagnostic<ManifestProblemCode> & Readonly<{ object: ObjectRef; field: string }>
 export type ParseObjectResult =
   Readonly<{ ok: true; object: KubeObject }> | Readonly<{ ok: false; error: InvalidObject }>
 

@@ -68,7 +68,7 @@ export type FrameSendResult = 'sent' | 'lost' | 'suspended'
 /**
  * An address conflict: a host with another MAC address uses, or is about to use, an address that this node announces.
  */
-export type NeighborAddressConflict = Readonly<{ ip: string; mac: string; index: number }>
+type NeighborAddressConflict = Readonly<{ ip: string; mac: string; index: number }>
 
 export type NeighborFastPathListener = Readonly<{
   /**

@@ -17,8 +17,8 @@ import { formatMac, parseMac } from './mac-and-hex.ts'
 import { isLinkLocal } from './prefix.ts'
 
 /** An IPv6 router solicitation. `linkLayer` is the sender's MAC address, or null if the message omits it. */
-export type RouterSolicitation = Readonly<{ type: 'solicitation'; linkLayer: string | null; isFromSpeaker?: true }>
-export type RouterAdvertisement = Readonly<{
+type RouterSolicitation = Readonly<{ type: 'solicitation'; linkLayer: string | null; isFromSpeaker?: true }>
+type RouterAdvertisement = Readonly<{
   type: 'advertisement'
   /** Router lifetime in seconds. With 0, the sender is not a default router but can still be a BGP peer. */
   lifetimeS: number
@@ -49,7 +49,7 @@ const SPEAKER_OPTION = [14, 1, ...new TextEncoder().encode('metalb')]
  * Hop limit required of Neighbor Discovery messages. Routers decrement it, so a lower value shows that the sender is
  * not on this link.
  */
-export const NEIGHBOR_DISCOVERY_HOP_LIMIT = 255
+const NEIGHBOR_DISCOVERY_HOP_LIMIT = 255
 
 /**
  * Decodes and validates a router solicitation or advertisement (RFC 4861 §6.1). Returns the drop reason for an invalid

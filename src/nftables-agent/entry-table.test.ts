@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as fc from 'fast-check'
-import { type Ip, parseIp } from '../net/ip.ts'
+import { mustParseIp } from '../../test/framework/builders/must-parse-ip.ts'
 import { type Cidr, parseCidr } from '../net/prefix.ts'
 import {
   AGENT_TABLES,
@@ -16,7 +16,6 @@ import {
   type ServiceForwardingRules,
 } from './agent-protocol.ts'
 import { EntryTable } from './entry-table.ts'
-import { mustParseIp } from '../../test/framework/builders/must-parse-ip.ts'
 
 const ADDRESS = mustParseIp('192.0.2.1')
 const NONE: ServiceForwardingRules = { forwards: [], rejects: [] }
@@ -207,7 +206,10 @@ test("the decoder of the nftables agent's reports parses the documented layout a
 
 const buildHostRules = (host: number): ServiceForwardingRules => {
   const address = mustParseIp(`192.0.2.${host}`)
-  return { forwards: [80, 81].map((port) => ({ ip: address, port, targets: [mustParseIp('10.0.0.1')] })), rejects: [address] }
+  return {
+    forwards: [80, 81].map((port) => ({ ip: address, port, targets: [mustParseIp('10.0.0.1')] })),
+    rejects: [address],
+  }
 }
 
 test('the connection forwarding table keeps only the reject rules of a namespace that is at its quota, without affecting others', () => {

@@ -122,7 +122,7 @@ export function buildBpfValueInListCheck(...allowed: readonly number[]): BpfInst
  * Returns BPF instructions that accept a frame if the value in the accumulator lies in one of the given prefixes. Needs
  * at most 3 instructions per prefix.
  */
-export function buildBpfAcceptIfPrefixMatches({ prefixBits, values }: BpfFilterPrefixSet): BpfInstruction[] {
+function buildBpfAcceptIfPrefixMatches({ prefixBits, values }: BpfFilterPrefixSet): BpfInstruction[] {
   const mask = prefixBits === 32 ? [] : [buildBpfStatement(BPF_AND, toPrefixMask(prefixBits))]
   return [...mask, ...buildLookup(values)]
 }

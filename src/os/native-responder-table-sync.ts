@@ -37,7 +37,7 @@ const NO_FILTER = new Uint8Array(0)
  * Number of reasons for which the native ARP/NDP responder drops a frame, including the unused code 0. Must match
  * NEIGHBOR_DROPS in the native neighbor-table.h.
  */
-export const NATIVE_DROP_REASON_COUNT = 11
+const NATIVE_DROP_REASON_COUNT = 11
 
 /** Parameters of each protocol. `code` is its value in the native addon's protocol enum. */
 const PROTOCOL_PARAMS = {

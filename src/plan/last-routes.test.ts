@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as fc from 'fast-check'
+import { mustParseIp } from '../../test/framework/builders/must-parse-ip.ts'
 import {
   buildBgpAdvertisement,
   buildClusterState,
@@ -12,14 +13,12 @@ import {
 } from '../../test/framework/builders/plan/cluster-state-fixture.ts'
 import { findBalancingTargets } from '../features/forwarding/balancing.ts'
 import type { Peer } from '../model/peer/peer.ts'
-import { parseIp } from '../net/ip.ts'
 import { planBgp } from './bgp.ts'
 import { PlanDependencyIndex } from './dependency-index.ts'
 import { isBgpStatusReporter } from './elect-bgp-status-writer.ts'
 import { computeSessionId, indexLiveSessions } from './last-routes.ts'
 import { checkSessionsEstablished } from './not-announced-reason.ts'
 import type { ClusterState } from './planner-input.ts'
-import { mustParseIp } from '../../test/framework/builders/must-parse-ip.ts'
 
 const NODES = ['a', 'b', 'c']
 const SERVICE = buildService({
@@ -29,7 +28,6 @@ const SERVICE = buildService({
 })
 const ENDPOINTS = NODES.map(buildReadyEndpoint)
 const DRAINED = { drained: new Set(['a']) }
-
 
 type Topology = Readonly<{
   /** The nodes of each BGPPeer, one letter for each. A peer whose name ends with 6 has an IPv6 address. */
@@ -121,7 +119,10 @@ const TOPOLOGY_CASES: readonly (Topology & Readonly<{ name: string; expected: re
   {
     name: 'a sourceAddress ties each router to one node',
     peers: { t1: 'abc', t2: 'abc' },
-    peerFields: { t1: { sourceAddress: mustParseIp('192.168.0.1') }, t2: { sourceAddress: mustParseIp('192.168.0.2') } },
+    peerFields: {
+      t1: { sourceAddress: mustParseIp('192.168.0.1') },
+      t2: { sourceAddress: mustParseIp('192.168.0.2') },
+    },
     expected: [],
   },
   { name: 'the other rack has no session', peers: { t1: 'a', t2: 'b' }, down: ['b t2'], expected: ['t1'] },

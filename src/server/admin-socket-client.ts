@@ -12,7 +12,7 @@ import { fetchText } from './http-client.ts'
  * Error codes of the local admin API client. `refused` means that the daemon responded with an error status; the
  * message contains the response body.
  */
-export type LocalClientErrorDetails = Readonly<{ code: 'noDaemon' | 'refused' }>
+type LocalClientErrorDetails = Readonly<{ code: 'noDaemon' | 'refused' }>
 
 /** Identifies a daemon on this machine by its component name and the run directory that contains its socket. */
 export type LocalDaemonAddress = Readonly<{ component: string; runDirectory: string }>

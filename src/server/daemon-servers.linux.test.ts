@@ -16,6 +16,7 @@ import { after, test } from 'node:test'
 import { setImmediate, setTimeout as sleep } from 'node:timers/promises'
 import { connect } from 'node:tls'
 import { SimClock } from '../../test/framework/fake/clock.ts'
+import { waitUntil } from '../../test/framework/netns/poll.ts'
 import type { KubeApi } from '../kube/api.ts'
 import { systemClock } from '../lib/clock.ts'
 import { OperationalError } from '../lib/errors.ts'
@@ -26,7 +27,6 @@ import { type DaemonServers, type DaemonServersOptions, startDaemonServers } fro
 import { ReadinessChecks } from './readiness.ts'
 import { prepareRunDirectory } from './run-directory.ts'
 import { createSelfSignedCertificate } from './serving-certificate.ts'
-import { waitUntil } from '../../test/framework/netns/poll.ts'
 
 const scratch = mkdtempSync(join(tmpdir(), 'metallb-listeners-'))
 after(() => rmSync(scratch, { recursive: true }))
@@ -324,7 +324,6 @@ function swapDataLink(directory: string, version: string): void {
     if (!existsSync(join(directory, name))) symlinkSync(`..data/${name}`, join(directory, name))
   }
 }
-
 
 test('the HTTPS server reloads a changed certificate and keeps it if the next one is invalid', async () => {
   const directory = join(scratch, 'secret')

@@ -15,7 +15,7 @@ import { findNodesWithOnlyTerminatingEndpoints } from '../plan/terminating-endpo
  * How long a newly ready endpoint is still treated as terminating: kube-proxy's default minSyncPeriod of 1 s, plus 1 s
  * for the sync itself.
  */
-export const ENDPOINT_READINESS_DELAY_MS = 2000
+const ENDPOINT_READINESS_DELAY_MS = 2000
 
 /** Returns the nodes whose endpoints are all terminating, whatever the Service's traffic policy and the flags are. */
 function findTerminatingNodes(endpoints: readonly Endpoint[]): ReadonlySet<string> {

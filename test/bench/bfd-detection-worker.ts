@@ -6,9 +6,6 @@
  */
 import { readFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { LoggedProcess } from '../framework/netns/logged-process.ts'
-import { pollUntil, SLOW_POLLING } from '../framework/netns/poll.ts'
-import type { RouterKind, TestRouter } from '../framework/routers/router.ts'
 import {
   buildBfdProfile,
   buildBfdTimers,
@@ -32,6 +29,9 @@ import {
   buildNode,
   buildServiceWithEndpoint,
 } from '../framework/interop/bgp-manifest-builders.ts'
+import type { LoggedProcess } from '../framework/netns/logged-process.ts'
+import { pollUntil, SLOW_POLLING } from '../framework/netns/poll.ts'
+import type { RouterKind, TestRouter } from '../framework/routers/router.ts'
 import { BfdTestbed } from './bfd-testbed.ts'
 
 export type BfdDetectionOptions = Readonly<{ launcher: string; rounds: number; intervalMs: number }>

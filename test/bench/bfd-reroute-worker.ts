@@ -5,9 +5,6 @@
  * argument is a `BfdRerouteOptions` and it prints a list of milliseconds, both as JSON.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { formatEcmpHashSysctls } from '../framework/netns/ecmp-hash.ts'
-import type { LoggedProcess } from '../framework/netns/logged-process.ts'
-import { pollUntil, SLOW_POLLING } from '../framework/netns/poll.ts'
 import {
   buildBfdProfile,
   buildBfdTimers,
@@ -23,6 +20,9 @@ import {
   buildNode,
   buildServiceWithEndpoint,
 } from '../framework/interop/bgp-manifest-builders.ts'
+import { formatEcmpHashSysctls } from '../framework/netns/ecmp-hash.ts'
+import type { LoggedProcess } from '../framework/netns/logged-process.ts'
+import { pollUntil, SLOW_POLLING } from '../framework/netns/poll.ts'
 import { BfdTestbed } from './bfd-testbed.ts'
 
 export type BfdRerouteOptions = Readonly<{ launcher: string; rounds: number; intervalMs: number }>

@@ -8,9 +8,6 @@ import assert from 'node:assert/strict'
 import { readdirSync, readFileSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { pollUntil, SLOW_POLLING } from '../framework/netns/poll.ts'
-import { FrrRouter } from '../framework/routers/frr.ts'
-import type { TestRouter } from '../framework/routers/router.ts'
 import {
   buildBfdProfile,
   buildBfdTimers,
@@ -26,6 +23,9 @@ import {
   buildBgpPeerManifest,
   buildNode,
 } from '../framework/interop/bgp-manifest-builders.ts'
+import { pollUntil, SLOW_POLLING } from '../framework/netns/poll.ts'
+import { FrrRouter } from '../framework/routers/frr.ts'
+import type { TestRouter } from '../framework/routers/router.ts'
 import { type BfdEndpointCounters, countFlaps } from './bfd-flap-count.ts'
 import { type BfdSpeakerOptions, BfdTestbed, setRealTimePriority } from './bfd-testbed.ts'
 import { withCpuLoad } from './cpu-load.ts'

@@ -4,15 +4,15 @@ import assert from 'node:assert/strict'
 import { type ChildProcess, spawn } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { ROUTER_ASN } from '../framework/interop/bfd-config-builders.ts'
+import { fetchSpeakerPeers, isBgpAndBfdUp, type SpeakerPeerStatus } from '../framework/interop/bfd-fixture.ts'
+import { BgpFixture } from '../framework/interop/bgp-fixture.ts'
 import { LoggedProcess } from '../framework/netns/logged-process.ts'
 import { pollUntil, SLOW_POLLING } from '../framework/netns/poll.ts'
 import { SEARCH_PATH } from '../framework/netns/run-command.ts'
 import { getSandboxDirectory } from '../framework/netns/sandbox.ts'
 import { FrrRouter } from '../framework/routers/frr.ts'
 import type { RouterKind, RouterNeighborConfig, TestRouter } from '../framework/routers/router.ts'
-import { ROUTER_ASN } from '../framework/interop/bfd-config-builders.ts'
-import { fetchSpeakerPeers, isBgpAndBfdUp, type SpeakerPeerStatus } from '../framework/interop/bfd-fixture.ts'
-import { BgpFixture } from '../framework/interop/bgp-fixture.ts'
 
 const READY_TIMEOUT_MS = 60_000
 const TIMEOUT_MS = 60_000

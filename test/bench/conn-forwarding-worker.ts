@@ -3,9 +3,17 @@
  * Worker process that runs in a sandbox. Measures new connections and packets through one node, alternately with and
  * without the forwarding rules, and prints the result as JSON.
  */
-import { run } from '../framework/netns/run-command.ts'
-import { buildForwardingList, buildNetworkWithOffload, PEER_TOOL, routeServicesToNode, SERVICE_IPS, stopForwardingFixture } from '../framework/nftables/conn-forwarding-fixture.ts'
+
 import { mustParseIp } from '../framework/builders/must-parse-ip.ts'
+import { run } from '../framework/netns/run-command.ts'
+import {
+  buildForwardingList,
+  buildNetworkWithOffload,
+  PEER_TOOL,
+  routeServicesToNode,
+  SERVICE_IPS,
+  stopForwardingFixture,
+} from '../framework/nftables/conn-forwarding-fixture.ts'
 
 /** Median connection setup and packet latencies of one run, in nanoseconds. */
 export type ForwardingLatencies = Readonly<{ connect: number; packet: number }>

@@ -9,11 +9,11 @@ import { queryLocalDaemon } from '../../src/server/admin-socket-client.ts'
 import { selectBfdMeshPeers } from '../../src/speaker/membership/bfd-mesh-peer-selection.ts'
 import type { MembersResponse } from '../../src/speaker/membership/memberlist-debug.ts'
 import { monotonicMs } from '../framework/netns/arp-claim-log.ts'
+import { ArpProber } from '../framework/netns/arp-prober.ts'
 import { FAST_DETECTOR_FLAG, FailoverFixture } from '../framework/netns/failover-fixture.ts'
 import { pollUntil } from '../framework/netns/poll.ts'
 import { run } from '../framework/netns/run-command.ts'
 import { getSandboxDirectory, initSandbox } from '../framework/netns/sandbox.ts'
-import { ArpProber } from '../framework/netns/arp-prober.ts'
 import { OWNER_NODE } from './failover-testbed.ts'
 
 export type FailoverSizesOptions = Readonly<{ launcher: string; sizes: readonly number[]; crashes: number }>

@@ -6,11 +6,11 @@
 import assert from 'node:assert/strict'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { monotonicMs, type TimeSpan } from '../framework/netns/arp-claim-log.ts'
+import { ArpProber } from '../framework/netns/arp-prober.ts'
 import { FAST_DETECTOR_FLAG, FailoverFixture, type SpeakerLaunchOptions } from '../framework/netns/failover-fixture.ts'
 import { generateServiceAddresses } from '../framework/netns/failover-manifests.ts'
 import { pollUntil } from '../framework/netns/poll.ts'
 import { getSandboxDirectory, initSandbox } from '../framework/netns/sandbox.ts'
-import { ArpProber } from '../framework/netns/arp-prober.ts'
 
 /** Number of addresses that are probed continuously. Gratuitous ARP is observed for all addresses. */
 const PROBED_ADDRESS_COUNT = 5

@@ -12,11 +12,15 @@ import { getNestedField } from '../../src/lib/unstructured.ts'
 import type { IpFamily } from '../../src/net/ip.ts'
 import type { NftablesAgentClient } from '../../src/nftables-agent/agent-client.ts'
 import { SERVICE_TABLES } from '../../src/nftables-agent/agent-protocol.ts'
+import { mustParseIp } from '../framework/builders/must-parse-ip.ts'
+import { runIpBatch } from '../framework/netns/ip-batch.ts'
 import { buildNativeTestTool } from '../framework/netns/network-namespace.ts'
 import { run } from '../framework/netns/run-command.ts'
-import { applyNftScript, buildNetworkWithOffload, stopForwardingFixture } from '../framework/nftables/conn-forwarding-fixture.ts'
-import { runIpBatch } from '../framework/netns/ip-batch.ts'
-import { mustParseIp } from '../framework/builders/must-parse-ip.ts'
+import {
+  applyNftScript,
+  buildNetworkWithOffload,
+  stopForwardingFixture,
+} from '../framework/nftables/conn-forwarding-fixture.ts'
 import { addDmzNetwork, type FeatureSettings, writeFeatures } from '../framework/nftables/nftables-features-fixture.ts'
 import { selectByScale } from './bench-scale.ts'
 

@@ -29,7 +29,7 @@ import { createLinuxSocketFactory } from '../../src/os/memberlist-sockets.ts'
 import { decodeSpeakerMetadata, encodeSpeakerMetadata, type SpeakerMetadata } from '../../src/plan/members/node-meta.ts'
 import { selectBfdMeshPeers } from '../../src/speaker/membership/bfd-mesh-peer-selection.ts'
 
-export type MemberNode = Readonly<{ name: string; address: string }>
+type MemberNode = Readonly<{ name: string; address: string }>
 export type SimulatedMemberlistOptions = Readonly<{
   real: MemberNode
   others: readonly MemberNode[]

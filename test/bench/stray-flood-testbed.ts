@@ -8,9 +8,18 @@ import { connect, type Socket } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { IpFamily } from '../../src/net/ip.ts'
 import { formatEcmpHashSysctls } from '../framework/netns/ecmp-hash.ts'
-import { run } from '../framework/netns/run-command.ts'
-import { applyNftScript, buildForwardingList, buildNetnsCommand, buildNetworkWithOffload, getNodeAddress, listNftObjects, SERVICE_IPS, startOnHost } from '../framework/nftables/conn-forwarding-fixture.ts'
 import { runIpBatch } from '../framework/netns/ip-batch.ts'
+import { run } from '../framework/netns/run-command.ts'
+import {
+  applyNftScript,
+  buildForwardingList,
+  buildNetnsCommand,
+  buildNetworkWithOffload,
+  getNodeAddress,
+  listNftObjects,
+  SERVICE_IPS,
+  startOnHost,
+} from '../framework/nftables/conn-forwarding-fixture.ts'
 import { buildStraySegments, startFlood } from '../framework/nftables/conn-forwarding-forged-packets.ts'
 
 /** `scale` divides the speed of gigabit links and the default `packetsPerSecond`, so that the CPU is no bottleneck. */

@@ -7,7 +7,12 @@ import { test } from 'node:test'
 import { DocumentedCommand } from '../../src/cli/commands/define-command.ts'
 import { createProgram, listCommands } from '../../src/cli/commands/program.ts'
 import { CURRENT_BUILD } from '../framework/current-build.ts'
-import { type CommandCatalog, checkCommandLine, checkMentionedCommands, extractCommands } from '../framework/doc-commands.ts'
+import {
+  type CommandCatalog,
+  checkCommandLine,
+  checkMentionedCommands,
+  extractCommands,
+} from '../framework/doc-commands.ts'
 import { listRepoFiles, ROOT, readRepoFile } from '../framework/repo-files.ts'
 
 const docPaths = listRepoFiles().filter((path) => path.endsWith('.md'))

@@ -3,8 +3,8 @@ import assert from 'node:assert/strict'
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { checkLinks, extractHeadingAnchors } from './doc-links.ts'
 import { findViolations, ROOT, readRepoFile } from '../framework/repo-files.ts'
+import { checkLinks, extractHeadingAnchors } from './doc-links.ts'
 
 const checkout = { exists: (path: string) => existsSync(join(ROOT, path)), read: readRepoFile }
 

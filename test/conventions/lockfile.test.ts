@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { checkLockfile, type Lockfile, type PackageJson } from './lockfile.ts'
 import { readRepoFile } from '../framework/repo-files.ts'
+import { checkLockfile, type Lockfile, type PackageJson } from './lockfile.ts'
 
 for (const directory of ['', 'site/']) {
   test(`${directory}package-lock.json pins every package by hash and contains no registry URLs`, () => {

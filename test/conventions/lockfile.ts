@@ -8,7 +8,7 @@ export type PackageJson = Readonly<{
   devDependencies?: Versions
   optionalDependencies?: Versions
 }>
-export type LockedPackage = PackageJson & Readonly<{ version?: string; integrity?: string; resolved?: string }>
+type LockedPackage = PackageJson & Readonly<{ version?: string; integrity?: string; resolved?: string }>
 export type Lockfile = Readonly<{ packages: Readonly<Record<string, LockedPackage>> }>
 
 const DEPENDENCY_KINDS = ['dependencies', 'devDependencies', 'optionalDependencies'] as const

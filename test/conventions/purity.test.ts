@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { checkPurity, isPure } from './purity.ts'
 import { findViolations } from '../framework/repo-files.ts'
+import { checkPurity, isPure } from './purity.ts'
 
 test('the pure modules use no clocks, timers, sockets or randomness', () => {
   assert.deepEqual(findViolations(checkPurity, isPure), [])

@@ -11,13 +11,16 @@ import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { before, type TestContext, test } from 'node:test'
 import { parseAllDocuments } from 'yaml'
+import { runKubectl } from '../framework/apiserver/kubectl.ts'
 import { LAUNCHER } from '../framework/apiserver/metallb-process.ts'
 import { applyYaml, installMetallb, METALLB_NAMESPACE_ARGS } from '../framework/cluster/e2e-fixture.ts'
-import { runKubectl } from '../framework/apiserver/kubectl.ts'
+import {
+  type ConnectionForwardingFixture,
+  createConnectionForwardingFixture,
+} from '../framework/connections/connections-fixture.ts'
 import { mention } from '../framework/mention.ts'
 import { waitUntil } from '../framework/netns/poll.ts'
 import { run } from '../framework/netns/run-command.ts'
-import { type ConnectionForwardingFixture, createConnectionForwardingFixture } from '../framework/connections/connections-fixture.ts'
 
 const NATIVE = join(import.meta.dirname, '../../deploy/manifests')
 const WITH_AGENT = join(NATIVE, 'with-agent')

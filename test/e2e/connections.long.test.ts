@@ -8,9 +8,6 @@ import assert from 'node:assert/strict'
 import { dirname, join } from 'node:path'
 import { before, type TestContext, test } from 'node:test'
 import { E2E_TIMEOUT_MS } from '../framework/cluster/e2e-fixture.ts'
-import { mention } from '../framework/mention.ts'
-import { pollUntil } from '../framework/netns/poll.ts'
-import { run } from '../framework/netns/run-command.ts'
 import type { BrokenConnection } from '../framework/connections/connections-client.ts'
 import {
   type ConnectionForwardingFixture,
@@ -20,6 +17,9 @@ import {
 } from '../framework/connections/connections-fixture.ts'
 import { RandomDisruptionRunner } from '../framework/connections/random-disruptions.ts'
 import { assertRollingUpdates } from '../framework/connections/rolling-updates.ts'
+import { mention } from '../framework/mention.ts'
+import { pollUntil } from '../framework/netns/poll.ts'
+import { run } from '../framework/netns/run-command.ts'
 import { assertSharingWithDifferentPods } from './shared-address.ts'
 
 const SEEDS = Number(process.env['CONNECTION_SEEDS'] ?? 1)

@@ -6,16 +6,16 @@ import { dirname, join } from 'node:path'
 import { before, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { CHART_DIRECTORY } from '../../tools/generate/render-chart.ts'
-import { E2E_TIMEOUT_MS, METALLB_NAMESPACE_ARGS } from '../framework/cluster/e2e-fixture.ts'
 import { runKubectl } from '../framework/apiserver/kubectl.ts'
-import { pollUntil } from '../framework/netns/poll.ts'
-import { run } from '../framework/netns/run-command.ts'
+import { E2E_TIMEOUT_MS, METALLB_NAMESPACE_ARGS } from '../framework/cluster/e2e-fixture.ts'
 import {
   type ConnectionForwardingFixture,
   createConnectionForwardingFixture,
   rollOutHelmValue,
   runHelm,
 } from '../framework/connections/connections-fixture.ts'
+import { pollUntil } from '../framework/netns/poll.ts'
+import { run } from '../framework/netns/run-command.ts'
 
 const PLUGIN = join(import.meta.dirname, '../../bin/kubectl-metallb')
 /** Longer than a standby waits for a speaker that is ready but has not reported. */

@@ -11,18 +11,29 @@ import { before, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { electL2OwnerNode } from '../../src/plan/l2-election.ts'
 import { DETECTOR_GRACE_MS } from '../../src/speaker/membership/config.ts'
+import { writeDebugKustomization } from '../framework/apiserver/debug-kustomization.ts'
+import { runKubectl } from '../framework/apiserver/kubectl.ts'
 import { getNestedField } from '../framework/apiserver/nested-field.ts'
 import { buildE2eCluster, CONTROL_PLANE, type E2eCluster } from '../framework/cluster/e2e-cluster.ts'
-import { applyDemoManifest, applyYaml, E2E_TIMEOUT_MS, isPodReady, METALLB_NAMESPACE_ARGS, retryUntilAccepted, waitForClusterObject, waitForLoadBalancerIp, waitForRespondingNode, waitForSpeakerPod } from '../framework/cluster/e2e-fixture.ts'
-import { runKubectl } from '../framework/apiserver/kubectl.ts'
+import {
+  applyDemoManifest,
+  applyYaml,
+  E2E_TIMEOUT_MS,
+  isPodReady,
+  METALLB_NAMESPACE_ARGS,
+  retryUntilAccepted,
+  waitForClusterObject,
+  waitForLoadBalancerIp,
+  waitForRespondingNode,
+  waitForSpeakerPod,
+} from '../framework/cluster/e2e-fixture.ts'
+import { CLIENT_IP, peerWithClient } from '../framework/connections/client-router.ts'
 import { monotonicMs } from '../framework/netns/arp-claim-log.ts'
+import { ArpProber } from '../framework/netns/arp-prober.ts'
 import { pollUntil } from '../framework/netns/poll.ts'
 import { readFileIfExists } from '../framework/netns/read-file-if-exists.ts'
 import { run } from '../framework/netns/run-command.ts'
 import { getSandboxDirectory } from '../framework/netns/sandbox.ts'
-import { writeDebugKustomization } from '../framework/apiserver/debug-kustomization.ts'
-import { ArpProber } from '../framework/netns/arp-prober.ts'
-import { CLIENT_IP, peerWithClient } from '../framework/connections/client-router.ts'
 
 const NODES = ['node-1', 'node-2', 'node-3']
 const POOL = Array.from({ length: 11 }, (_, at) => `192.168.1.${240 + at}`)

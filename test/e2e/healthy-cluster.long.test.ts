@@ -9,10 +9,14 @@ import { test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { getNestedField, getNestedList, getNestedString } from '../../src/lib/unstructured.ts'
 import { CHART_DIRECTORY } from '../../tools/generate/render-chart.ts'
-import { applyYaml, METALLB_NAMESPACE_ARGS } from '../framework/cluster/e2e-fixture.ts'
 import { runKubectl } from '../framework/apiserver/kubectl.ts'
+import { applyYaml, METALLB_NAMESPACE_ARGS } from '../framework/cluster/e2e-fixture.ts'
+import {
+  type ConnectionForwardingFixture,
+  createConnectionForwardingFixture,
+  runHelm,
+} from '../framework/connections/connections-fixture.ts'
 import { pollUntil } from '../framework/netns/poll.ts'
-import { type ConnectionForwardingFixture, createConnectionForwardingFixture, runHelm } from '../framework/connections/connections-fixture.ts'
 import { DiagnosticsSampler, describeAlarms, runPlugin } from './healthy-cluster-sampler.ts'
 
 const STEP_TIMEOUT_MS = 90_000

@@ -1,12 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 /** A scenario in which two Services with policy Local and different Pods share an address, on Layer 2 and with BGP. */
 import assert from 'node:assert/strict'
-import { applyYaml, E2E_TIMEOUT_MS, waitForKubeProxy, waitForLoadBalancerIp, waitForRespondingNode } from '../framework/cluster/e2e-fixture.ts'
 import { runKubectl } from '../framework/apiserver/kubectl.ts'
-import { mention } from '../framework/mention.ts'
-import { pollUntil } from '../framework/netns/poll.ts'
+import {
+  applyYaml,
+  E2E_TIMEOUT_MS,
+  waitForKubeProxy,
+  waitForLoadBalancerIp,
+  waitForRespondingNode,
+} from '../framework/cluster/e2e-fixture.ts'
 import { CLIENT_IP } from '../framework/connections/client-router.ts'
 import type { ConnectionForwardingFixture } from '../framework/connections/connections-fixture.ts'
+import { mention } from '../framework/mention.ts'
+import { pollUntil } from '../framework/netns/poll.ts'
 import { runPlugin } from './healthy-cluster-sampler.ts'
 
 const ADDRESSES = { lan: '192.168.1.249', routed: '198.51.100.249' }

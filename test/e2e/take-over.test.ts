@@ -3,9 +3,18 @@
 import '../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
 import { afterEach, before, test } from 'node:test'
-import { assertMigrationSurvives, MIGRATION_FAULT_ROWS, FRR_K8S_VERSION as VERSION } from '../framework/take-over/migration-faults.ts'
+import {
+  assertMigrationSurvives,
+  MIGRATION_FAULT_ROWS,
+  FRR_K8S_VERSION as VERSION,
+} from '../framework/take-over/migration-faults.ts'
 import { createMigrationFixture, type MigrationFixture } from '../framework/take-over/take-over-fixture.ts'
-import { assertTakeOver, installMetallb, type PreservedState, printDebugInfo } from '../framework/take-over/take-over-steps.ts'
+import {
+  assertTakeOver,
+  installMetallb,
+  type PreservedState,
+  printDebugInfo,
+} from '../framework/take-over/take-over-steps.ts'
 
 let fixture: MigrationFixture
 let initialState: PreservedState

@@ -24,8 +24,8 @@ import {
   buildPoolObject,
   NAMESPACE,
 } from '../framework/builders/model/kube-objects.ts'
-import { createSeededRandom } from '../framework/seeded-random.ts'
 import { readNormalizedCpuMs } from '../framework/cpu-budget.ts'
+import { createSeededRandom } from '../framework/seeded-random.ts'
 import { generateMutatedManifest } from './manifest-mutator.ts'
 
 const SEED = Number(process.env['FUZZ_SEED'] ?? 1)

@@ -17,7 +17,6 @@ import { packAnnouncements } from '../../src/bgp/codec/update-encode.ts'
 import { ADDRESS_BITS, parseIp } from '../../src/net/ip.ts'
 import { decodeHex, encodeHex } from '../../src/net/mac-and-hex.ts'
 import { type Cidr, maskIp } from '../../src/net/prefix.ts'
-import { createSeededRandom } from '../framework/seeded-random.ts'
 import {
   BGP_TEST_VECTORS,
   FOUR_OCTET_AS_OPTIONS,
@@ -27,6 +26,7 @@ import {
   TWO_OCTET_AS_OPTIONS,
 } from '../framework/builders/bgp/bgp-vectors.ts'
 import { readNormalizedCpuMs } from '../framework/cpu-budget.ts'
+import { createSeededRandom } from '../framework/seeded-random.ts'
 
 const SEED = Number(process.env['FUZZ_SEED'] ?? 1)
 const SECONDS = Number(process.env['FUZZ_SECONDS'] ?? 4)

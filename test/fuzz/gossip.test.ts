@@ -20,8 +20,6 @@ import {
   wrapCompressed,
 } from '../../src/gossip/udp-packet-codec.ts'
 import { decodeHex } from '../../src/net/mac-and-hex.ts'
-import { createSeededRandom } from '../framework/seeded-random.ts'
-import { readNormalizedCpuMs } from '../framework/cpu-budget.ts'
 import {
   COMPRESSED_STREAMS,
   ENCRYPTED_PACKETS,
@@ -32,6 +30,8 @@ import {
   SERF_KEY,
   STREAMS,
 } from '../framework/builders/gossip-vectors.ts'
+import { readNormalizedCpuMs } from '../framework/cpu-budget.ts'
+import { createSeededRandom } from '../framework/seeded-random.ts'
 
 const SEED = Number(process.env['FUZZ_SEED'] ?? 1)
 const SECONDS = Number(process.env['FUZZ_SECONDS'] ?? 4)

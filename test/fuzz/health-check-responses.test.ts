@@ -6,8 +6,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { HttpStatusParser } from '../../src/health/probe.ts'
-import { createSeededRandom } from '../framework/seeded-random.ts'
 import { readNormalizedCpuMs } from '../framework/cpu-budget.ts'
+import { createSeededRandom } from '../framework/seeded-random.ts'
 
 const RUNS = Number(process.env['FUZZ_RUNS'] ?? '30000')
 const RESPONSES = [

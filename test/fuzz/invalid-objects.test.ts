@@ -29,6 +29,7 @@ import { Speaker } from '../../src/speaker/reconciler.ts'
 import { parseL2OrBgpStatusObject as readStatus } from '../../src/speaker/status/service-status-diff.ts'
 import { BGP_STATUS_KIND, L2_STATUS_KIND } from '../../src/speaker/status/service-status-kinds.ts'
 import { NAMESPACE } from '../framework/builders/model/kube-objects.ts'
+import { readNormalizedCpuMs } from '../framework/cpu-budget.ts'
 import { buildLink } from '../framework/fake/link-builder.ts'
 import { MemoryApiServer } from '../framework/fake/memory-api-server.ts'
 import { SimNeighborFastPath } from '../framework/fake/neighbor-fast-path.ts'
@@ -45,7 +46,6 @@ import {
   replaceAtPath,
   VALID_CLUSTER_OBJECTS,
 } from './api-objects-fixture.ts'
-import { readNormalizedCpuMs } from '../framework/cpu-budget.ts'
 
 const SEED = Number(process.env['FUZZ_SEED'] ?? 1)
 const RUNS = Number(process.env['FUZZ_RUNS'] ?? 100)

@@ -12,8 +12,8 @@ import { ENDPOINT_SLICES, NODES, SECRETS, SERVICES } from '../../src/kube/api-re
 import { JsonLineScanner, JsonListScanner, parseJsonItem } from '../../src/kube/json-stream.ts'
 import { ObjectTrimmer } from '../../src/kube/trim-cached-objects.ts'
 import { OperationalError } from '../../src/lib/errors.ts'
-import { createSeededRandom } from '../framework/seeded-random.ts'
 import { readNormalizedCpuMs } from '../framework/cpu-budget.ts'
+import { createSeededRandom } from '../framework/seeded-random.ts'
 
 const SEED = Number(process.env['FUZZ_SEED'] ?? 1)
 const SECONDS = Number(process.env['FUZZ_SECONDS'] ?? 4)

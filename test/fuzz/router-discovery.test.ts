@@ -12,8 +12,8 @@ import {
   ROUTER_MESSAGE_DROP_REASONS,
   type RouterDiscoveryMessage,
 } from '../../src/net/router-advertisement.ts'
-import { createSeededRandom } from '../framework/seeded-random.ts'
 import { readNormalizedCpuMs } from '../framework/cpu-budget.ts'
+import { createSeededRandom } from '../framework/seeded-random.ts'
 
 const RUNS = Number(process.env['FUZZ_RUNS'] ?? '60000')
 /** Maximum size of a message that the socket delivers. */

@@ -6,8 +6,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { type ManifestFile, parseManifestFile } from '../../src/manifests/parse-manifest.ts'
-import { createSeededRandom } from '../framework/seeded-random.ts'
 import { readNormalizedCpuMs } from '../framework/cpu-budget.ts'
+import { createSeededRandom } from '../framework/seeded-random.ts'
 
 const SEED = Number(process.env['FUZZ_SEED'] ?? 1)
 const SECONDS = Number(process.env['FUZZ_SECONDS'] ?? 4)

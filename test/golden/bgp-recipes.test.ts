@@ -5,9 +5,9 @@ import { execFileSync } from 'node:child_process'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { getNestedField, getNestedList } from '../../src/lib/unstructured.ts'
-import { readRepoFile } from '../framework/repo-files.ts'
-import { parseCodeBlocks } from '../framework/markdown-blocks.ts'
 import { formatEndpointSliceYaml, formatNodeYaml, formatServiceYaml } from '../framework/builders/manifest-builders.ts'
+import { parseCodeBlocks } from '../framework/markdown-blocks.ts'
+import { readRepoFile } from '../framework/repo-files.ts'
 
 const CLI = join(import.meta.dirname, '../../bin/metallb')
 const CLUSTER = [

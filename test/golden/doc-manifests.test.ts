@@ -12,8 +12,8 @@ import { after, test } from 'node:test'
 import { runCheck } from '../../src/cli/check/main.ts'
 import { splitSentences } from '../../src/lib/sentences.ts'
 import { getNestedField, getNestedList } from '../../src/lib/unstructured.ts'
-import { listRepoFiles, readRepoFile } from '../framework/repo-files.ts'
 import { parseCodeBlocks } from '../framework/markdown-blocks.ts'
+import { listRepoFiles, readRepoFile } from '../framework/repo-files.ts'
 
 const OUR_API_VERSION = /^apiVersion: "?(?:\w+\.)?metallb\.io\//m
 const HERE_DOCUMENT = /<<-? ?['"]?(\w+)['"]?.*\n([\s\S]*?)^\1$/gm

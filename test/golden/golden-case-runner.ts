@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Runs `metallb simulate` in-process for a golden case and compares its JSON with the expected result. */
 import { runSimulate } from '../../src/cli/simulate/main.ts'
-import type { GoldenCase } from './golden-case-loader.ts'
 import { parseJsonLossless, parseSimulateArgs } from '../framework/run-simulate.ts'
+import type { GoldenCase } from './golden-case-loader.ts'
 
 /** Returns the parsed JSON that `metallb simulate` prints for a golden case's arguments. */
 export async function runGoldenCase({ args }: Pick<GoldenCase, 'args'>): Promise<unknown> {

@@ -8,7 +8,6 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
-import { pickExpectedKeys } from './golden-case-runner.ts'
 import {
   formatAssignedServiceYaml,
   formatBgpAdYaml,
@@ -20,6 +19,7 @@ import {
   formatServiceYaml,
 } from '../framework/builders/manifest-builders.ts'
 import { parseJsonLossless, runSimulate } from '../framework/run-simulate.ts'
+import { pickExpectedKeys } from './golden-case-runner.ts'
 import { GUARANTEES_TESTED_ELSEWHERE, SIMULATE_GUARANTEES } from './simulate-guarantees.ts'
 
 const directory = mkdtempSync(join(tmpdir(), 'metallb-by-hand-'))

@@ -11,13 +11,7 @@ import { assertFlowsSurvive } from '../framework/load-balancing/assertions.ts'
 import type { FlowClient } from '../framework/load-balancing/client.ts'
 import type { FlowTarget } from '../framework/load-balancing/client-process.ts'
 import { type BalancingCluster, createBalancingCluster } from '../framework/load-balancing/cluster.ts'
-import {
-  addAddresses,
-  addTable,
-  formatAddresses,
-  runIn,
-  SUBNETS,
-} from '../framework/load-balancing/network.ts'
+import { addAddresses, addTable, formatAddresses, runIn, SUBNETS } from '../framework/load-balancing/network.ts'
 import { type TestService, Workload } from '../framework/load-balancing/workload.ts'
 import { buildSegment, sendRawPackets, TCP_FLAGS } from '../framework/nftables/conn-forwarding-forged-packets.ts'
 

@@ -9,9 +9,6 @@ import { before, type TestContext, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { POLL_INTERVAL_MS } from '../../src/features/traffic/speaker/counter-poller.ts'
 import { DATA_PATH_PROBE_ANNOTATION } from '../../src/findings/data-path-result.ts'
-import { runIp } from '../framework/netns/network-namespace.ts'
-import { waitUntil } from '../framework/netns/poll.ts'
-import { createSeededRandom } from '../framework/seeded-random.ts'
 import { assertEvenLoad, assertFlowsSurvive } from '../framework/load-balancing/assertions.ts'
 import { type BalancingCluster, createBalancingCluster } from '../framework/load-balancing/cluster.ts'
 import {
@@ -25,6 +22,9 @@ import {
 } from '../framework/load-balancing/network.ts'
 import type { BalancingNode } from '../framework/load-balancing/node.ts'
 import { type TestService, Workload } from '../framework/load-balancing/workload.ts'
+import { runIp } from '../framework/netns/network-namespace.ts'
+import { waitUntil } from '../framework/netns/poll.ts'
+import { createSeededRandom } from '../framework/seeded-random.ts'
 
 const SEED = Number(process.env['LOAD_BALANCING_SEED'] ?? 1)
 /** The Pods also count invalid packets, and late ones of earlier tests. */

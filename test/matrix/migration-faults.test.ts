@@ -3,7 +3,11 @@
 import '../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
 import { afterEach, before, test } from 'node:test'
-import { assertMigrationSurvives, FRR_K8S_VERSION, MIGRATION_FAULT_ROWS } from '../framework/take-over/migration-faults.ts'
+import {
+  assertMigrationSurvives,
+  FRR_K8S_VERSION,
+  MIGRATION_FAULT_ROWS,
+} from '../framework/take-over/migration-faults.ts'
 import { createMigrationFixture, type MigrationFixture, runHelm } from '../framework/take-over/take-over-fixture.ts'
 import { CHART, HELM, installMetallb, printDebugInfo } from '../framework/take-over/take-over-steps.ts'
 

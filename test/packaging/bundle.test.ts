@@ -9,8 +9,8 @@ import { join } from 'node:path'
 import { after, before, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { CURRENT_BUILD } from '../framework/current-build.ts'
-import { eventually } from '../framework/netns/poll.ts'
 import { DaemonProcess, LAUNCHER_PATH, UNSHARE_NETNS_ARGS } from '../framework/daemon-process.ts'
+import { eventually } from '../framework/netns/poll.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
 const DIST = join(ROOT, 'dist')

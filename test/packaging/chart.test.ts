@@ -15,8 +15,8 @@ import { createScratchDirectory } from '../framework/apiserver/scratch-directory
 import { fetchChartPrograms } from '../framework/netns/chart-programs.ts'
 import { mountControlKeys } from '../framework/netns/control-port.ts'
 import { renderBalancerConfig } from '../framework/netns/haproxy.ts'
-import { BALANCER, DNS, FLEET } from './chart-fleet-values.ts'
 import { renderParentChart } from '../framework/parent-chart.ts'
+import { BALANCER, DNS, FLEET } from './chart-fleet-values.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
 

@@ -7,7 +7,7 @@ import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync } 
 import { homedir } from 'node:os'
 import { join } from 'node:path'
 
-export const STOCK_NODE_VERSION = '26.0.0'
+const STOCK_NODE_VERSION = '26.0.0'
 const SHA512_BY_ARCHITECTURE: Readonly<Record<string, string>> = {
   x64: 'shErYZlvlAWQ1bOJEJyCPnF035NiPBnItTbUQZnn87dO0NKZ/o3tQ7ALrlRDdfUsfIozu8BD5l2fk+ma4ho4NA==',
   arm64: 'LyrsNqSFVTgO3wZaUlzeXc9Q9JS6Ze3GbbfujcyxAp9i1HXCINeNmnQ2vAyF+h9zys257DQmEnP3C42TRr+d2Q==',

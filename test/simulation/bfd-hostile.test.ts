@@ -6,7 +6,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { type BfdControlPacket, encodeControlPacket } from '../../src/bfd/codec.ts'
-import { createSeededRandom } from '../framework/seeded-random.ts'
 import {
   ADDRESS_A,
   ADDRESS_B,
@@ -17,6 +16,7 @@ import {
   SimBfdRouter,
   startBfdPair,
 } from '../framework/fake/bfd-fixture.ts'
+import { createSeededRandom } from '../framework/seeded-random.ts'
 
 const DETECTION_EXPIRED = 'down peer: BFD: no packet received for 300 ms (Control Detection Time Expired)'
 

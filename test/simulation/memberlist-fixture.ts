@@ -17,7 +17,7 @@ import { createSeededRandom } from '../framework/seeded-random.ts'
 
 const PORT = 7946
 
-export type MemberStateChange = Readonly<{ atMs: number; memberName: string; state: MemberView['state']; meta: string }>
+type MemberStateChange = Readonly<{ atMs: number; memberName: string; state: MemberView['state']; meta: string }>
 
 /** A simulated memberlist node. `changes` records the membership updates that it was notified of. */
 export type SimMemberlistNode = {

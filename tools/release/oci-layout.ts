@@ -24,7 +24,7 @@ export type OciManifestContents = Readonly<{
   annotations?: OciDescriptor['annotations']
 }>
 
-export const OCI_MANIFEST_MEDIA_TYPE = 'application/vnd.oci.image.manifest.v1+json'
+const OCI_MANIFEST_MEDIA_TYPE = 'application/vnd.oci.image.manifest.v1+json'
 const INDEX = 'application/vnd.oci.image.index.v1+json'
 /** Buffer limit for tar output, larger than any directory that is packed. */
 const MAX_BYTES = 1024 ** 3

@@ -8,7 +8,7 @@ import manifest from '../../package.json' with { type: 'json' }
 import type { Architecture } from '../build/images.ts'
 
 /** A Debian package in an image, with the fields of its dpkg status file. */
-export type SystemPackage = Readonly<{ Package: string; Source: string; Version: string }>
+type SystemPackage = Readonly<{ Package: string; Source: string; Version: string }>
 /** Software contained in an image, from which its SBOM is built. */
 export type ImageContents = Readonly<{
   architecture: Architecture

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-export type StageCounts = Readonly<{ passed: number; failed: number }>
+type StageCounts = Readonly<{ passed: number; failed: number }>
 export type StageResult = Readonly<{ counts: StageCounts; problems: readonly string[] }>
 
 /** How a stage's results are counted: from the node:test summary, or as one check per command based on its exit code. */

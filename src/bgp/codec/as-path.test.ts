@@ -1,7 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { buildUpdateFromHex, FOUR_OCTET_AS_OPTIONS, TWO_OCTET_AS_OPTIONS } from '../../../test/framework/builders/bgp/bgp-vectors.ts'
+import {
+  buildUpdateFromHex,
+  FOUR_OCTET_AS_OPTIONS,
+  TWO_OCTET_AS_OPTIONS,
+} from '../../../test/framework/builders/bgp/bgp-vectors.ts'
 import { encodeHex } from '../../net/mac-and-hex.ts'
 import { decodeAsPath, encodeAsPath } from './as-path.ts'
 import { encodePathAttributes } from './attribute-encode.ts'

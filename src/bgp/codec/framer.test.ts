@@ -1,7 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { BGP_TEST_VECTORS, frameBgpMessage, prependBgpMarker } from '../../../test/framework/builders/bgp/bgp-vectors.ts'
+import {
+  BGP_TEST_VECTORS,
+  frameBgpMessage,
+  prependBgpMarker,
+} from '../../../test/framework/builders/bgp/bgp-vectors.ts'
 import { encodeHex } from '../../net/mac-and-hex.ts'
 import { BgpMessageFramer } from './framer.ts'
 import type { MalformedMessage } from './message-types.ts'

@@ -109,7 +109,7 @@ export type NotificationMessage = Readonly<{
   data: Uint8Array
   reason: string
 }>
-export type KeepaliveMessage = Readonly<{ type: 'keepalive' }>
+type KeepaliveMessage = Readonly<{ type: 'keepalive' }>
 /** A BGP ROUTE-REFRESH message (RFC 2918). RFC 7313 defines the subtypes other than 0. */
 export type RouteRefreshMessage = Readonly<{
   type: 'routeRefresh'

@@ -3,7 +3,11 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as fc from 'fast-check'
-import { FOUR_OCTET_AS_OPTIONS, IBGP_OPTIONS, TWO_OCTET_AS_OPTIONS } from '../../../test/framework/builders/bgp/bgp-vectors.ts'
+import {
+  FOUR_OCTET_AS_OPTIONS,
+  IBGP_OPTIONS,
+  TWO_OCTET_AS_OPTIONS,
+} from '../../../test/framework/builders/bgp/bgp-vectors.ts'
 import { ADDRESS_BITS } from '../../net/ip.ts'
 import { type Cidr, maskIp } from '../../net/prefix.ts'
 import { decodeBgpMessage, encodeBgpMessage } from './codec.ts'

@@ -16,7 +16,7 @@ import type { MalformedMessage, RouteRefreshMessage } from './message-types.ts'
 const BODY_BYTES = 4
 const INVALID_LENGTH = 1
 /** ROUTE-REFRESH subtypes of RFC 7313. `begin` and `end` mark the start and end of a refresh. */
-export const ROUTE_REFRESH_SUBTYPES = { normal: 0, begin: 1, end: 2 } as const
+const ROUTE_REFRESH_SUBTYPES = { normal: 0, begin: 1, end: 2 } as const
 
 /**
  * Decodes a ROUTE-REFRESH message whose header is already validated, so that it has at least 23 bytes. Outbound route

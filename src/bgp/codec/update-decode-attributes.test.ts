@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Tests RFC 7606 error handling for the lengths, flags, presence and values of path attributes. */
 
+import { IBGP_OPTIONS, TWO_OCTET_AS_OPTIONS } from '../../../test/framework/builders/bgp/bgp-vectors.ts'
 import {
   AS_PATH,
   BASE,
@@ -11,7 +12,6 @@ import {
   ORIGIN,
   runUpdateCases,
 } from '../../../test/framework/builders/bgp/update-decode-fixture.ts'
-import { IBGP_OPTIONS, TWO_OCTET_AS_OPTIONS } from '../../../test/framework/builders/bgp/bgp-vectors.ts'
 
 runUpdateCases([
   { name: 'valid attributes', attributes: BASE, outcome: 'fine +192.0.2.0/24' },

@@ -3,6 +3,12 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import {
+  buildUpdateFromHex,
+  FOUR_OCTET_AS_OPTIONS,
+  frameBgpMessage,
+  IBGP_OPTIONS,
+} from '../../../test/framework/builders/bgp/bgp-vectors.ts'
+import {
   AS_PATH,
   BASE,
   EXTENDED,
@@ -11,12 +17,6 @@ import {
   ORIGIN,
   summarizeResult,
 } from '../../../test/framework/builders/bgp/update-decode-fixture.ts'
-import {
-  buildUpdateFromHex,
-  FOUR_OCTET_AS_OPTIONS,
-  frameBgpMessage,
-  IBGP_OPTIONS,
-} from '../../../test/framework/builders/bgp/bgp-vectors.ts'
 import { formatIp } from '../../net/ip.ts'
 import { decodeHex, encodeHex } from '../../net/mac-and-hex.ts'
 import { decodeBgpMessage } from './codec.ts'

@@ -5,9 +5,13 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
+import {
+  formatL2AdYaml,
+  formatPoolYaml,
+  formatServiceYaml,
+} from '../../../test/framework/builders/manifest-builders.ts'
 import { runCommandLine } from '../../../test/framework/fake/cli-command-line.ts'
 import { createDiagnosedCluster, publishReport } from '../../../test/framework/fake/diagnosed-cluster.ts'
-import { formatL2AdYaml, formatPoolYaml, formatServiceYaml } from '../../../test/framework/builders/manifest-builders.ts'
 import { parseSimulateArgs } from '../../../test/framework/run-simulate.ts'
 import { CONTROLLER_REPORT_CONFIG_MAP } from '../../cluster-state/controller-report.ts'
 import { CONFIG_MAPS, SERVICES } from '../../kube/api-resources.ts'

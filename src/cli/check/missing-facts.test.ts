@@ -5,8 +5,6 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
-import { runCommandLine } from '../../../test/framework/fake/cli-command-line.ts'
-import { createDiagnosedCluster } from '../../../test/framework/fake/diagnosed-cluster.ts'
 import {
   formatAssignedServiceYaml,
   formatBgpAdYaml,
@@ -17,6 +15,8 @@ import {
   formatPoolYaml,
   formatServiceYaml,
 } from '../../../test/framework/builders/manifest-builders.ts'
+import { runCommandLine } from '../../../test/framework/fake/cli-command-line.ts'
+import { createDiagnosedCluster } from '../../../test/framework/fake/diagnosed-cluster.ts'
 import { parseSimulateArgs } from '../../../test/framework/run-simulate.ts'
 import { SERVICES } from '../../kube/api-resources.ts'
 import { runSimulate } from '../simulate/main.ts'

@@ -20,7 +20,7 @@ export function getRequiredPermission({ method, path }: Pick<KubeRequest, 'metho
 }
 
 /** Formats a permission, for example `list ipaddresspools.metallb.io in namespace metallb-system`. */
-export function formatPermission(permission: Permission): string {
+function formatPermission(permission: Permission): string {
   const { verb, namespace, name } = permission
   const scope = namespace ? `in namespace ${namespace}` : 'at the cluster scope'
   const nameSuffix = name === '' ? '' : ` ${JSON.stringify(name)}`

@@ -10,7 +10,7 @@ import { formatList, formatNamedList, truncateName } from '../../model/message-f
 import { type EntriesOf, Flag, parseOrNull, RawText, Strings } from '../../model/schema.ts'
 
 export const PROTOCOLS = ['layer2', 'bgp'] as const
-export type Protocol = (typeof PROTOCOLS)[number]
+type Protocol = (typeof PROTOCOLS)[number]
 
 /** One Service (`namespace/name`) and one protocol. A Service that uses both protocols has two announcements. */
 export type Announcement = Readonly<{ service: string; protocol: Protocol }>

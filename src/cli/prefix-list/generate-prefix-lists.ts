@@ -9,7 +9,7 @@ import { ADDRESS_BITS, type IpFamily } from '../../net/ip.ts'
 import { type Cidr, convertCidrToRange, formatCidr, type IpRange, maskIp } from '../../net/prefix.ts'
 
 /** One prefix list entry, which permits all routes within `prefix` whose prefix length is `routeBits`. */
-export type PrefixListEntry = Readonly<{ prefix: Cidr; routeBits: number }>
+type PrefixListEntry = Readonly<{ prefix: Cidr; routeBits: number }>
 
 export const ROUTER_SYNTAXES = ['frr', 'bird', 'cisco'] as const
 export type RouterSyntax = (typeof ROUTER_SYNTAXES)[number]
@@ -25,7 +25,7 @@ const SEQUENCE_STEP = 5
  * For example, the pool 192.0.2.10-192.0.2.20 with aggregation length 28 produces the routes 192.0.2.0/28 and
  * 192.0.2.16/28. One entry permits both: the prefix 192.0.2.0/27 with `routeBits` 28.
  */
-export function computePrefixListEntries(
+function computePrefixListEntries(
   { pools, bgpByPool }: ConfigModel,
   family: IpFamily,
   hasAdvertisements: boolean,

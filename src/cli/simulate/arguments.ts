@@ -28,7 +28,7 @@ export type SimulateCommandLine = Readonly<{
   namespace: string | undefined
 }>
 
-export type StepArguments = Readonly<{ paths: readonly string[]; deletions: readonly ObjectDeletion[] }>
+type StepArguments = Readonly<{ paths: readonly string[]; deletions: readonly ObjectDeletion[] }>
 
 /**
  * An object named by the `--delete` flag of `simulate`. `key` is the object key as defined in lib/kube-object.ts, and

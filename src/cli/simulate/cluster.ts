@@ -15,7 +15,7 @@ import { addNamespaceDefaults } from '../api-server-defaults.ts'
  * An object in the simulated cluster and the manifests it came from. `service` is the parsed Service, or null for other
  * kinds.
  */
-export type SimulatedObject = Readonly<{ object: KubeObject; service: Service | null; from: ManifestObjects }>
+type SimulatedObject = Readonly<{ object: KubeObject; service: Service | null; from: ManifestObjects }>
 
 export type SimulatedCluster = Readonly<{
   objects: ReadonlyMap<string, SimulatedObject>

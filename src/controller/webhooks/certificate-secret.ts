@@ -15,7 +15,7 @@ export type StoredCertificate = Readonly<Record<(typeof CERTIFICATE_SECRET_KEYS)
 const HOUR_MS = 3_600_000
 const DAY_MS = 24 * HOUR_MS
 /** Remaining validity at which the webhook certificate is renewed, as in MetalLB. */
-export const CERT_RENEW_BEFORE_EXPIRY_MS = 90 * DAY_MS
+const CERT_RENEW_BEFORE_EXPIRY_MS = 90 * DAY_MS
 /** Time by which a new certificate's notBefore is backdated, to tolerate clock skew in the cluster. */
 export const CERT_BACKDATE_MS = HOUR_MS
 

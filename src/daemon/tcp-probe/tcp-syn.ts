@@ -11,7 +11,7 @@
  */
 
 /** One endpoint of a TCP connection: its IP address as 4 or 16 bytes and its port. */
-export type TcpEndpoint = Readonly<{ ip: Uint8Array; port: number }>
+type TcpEndpoint = Readonly<{ ip: Uint8Array; port: number }>
 
 /** A connection attempt. `sequence` is the sequence number of its SYN, and `ttl` defaults to 64. */
 export type TcpHandshake = Readonly<{ from: TcpEndpoint; to: TcpEndpoint; sequence: number; ttl?: number }>

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { mustParseIp } from '../../../test/framework/builders/must-parse-ip.ts'
 import {
   buildBgpAdvertisement,
   buildClusterState,
@@ -12,7 +13,6 @@ import {
   buildService,
 } from '../../../test/framework/builders/plan/cluster-state-fixture.ts'
 import type { Endpoint } from '../../model/service/endpoint-slice.ts'
-import { parseIp } from '../../net/ip.ts'
 import { parseCidr } from '../../net/prefix.ts'
 import { NodeSubnetIndex } from '../../plan/node-subnet-index.ts'
 import type { ClusterState } from '../../plan/planner-input.ts'
@@ -23,7 +23,6 @@ import {
   isAllowedSource,
   selectDataPathPorts,
 } from './plan.ts'
-import { mustParseIp } from '../../../test/framework/builders/must-parse-ip.ts'
 
 const NODES = ['a', 'b', 'c']
 const [NODE_NETWORK, POOL_NETWORK] = ['192.168.1.0/24', '10.0.0.0/24']

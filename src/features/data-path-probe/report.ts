@@ -73,7 +73,7 @@ export const MAX_ON_DEMAND_DATA_PATH_TARGETS = 16
 export const MAX_TARGETS_PER_ROUND = 100
 export const MAX_DATA_PATH_REPORT_AGE_MS = 3 * DATA_PATH_REPORT_INTERVAL_MS
 /** Size limits of `status.dataPath`. `maxItems` in the ConfigurationState CRD matches them. */
-export const MAX_LISTED_DATA_PATH_FAILURES = 100
+const MAX_LISTED_DATA_PATH_FAILURES = 100
 const MAX_LISTED_OTHER_RESULTS = 100
 const MAX_NODES = 256
 

@@ -34,7 +34,7 @@ export type L2ProbeFailure = Readonly<{ code: (typeof PROBE_FAILURE_CODES)[numbe
  * Number of Layer 2 addresses for each result of the ARP/NDP probe. `unverified` means that only the announcing node
  * sent a probe, or that the probing node gets no replies from the announcing node.
  */
-export type L2ProbeCounts = Readonly<Record<'ok' | 'failed' | 'pending' | 'unverified', number>>
+type L2ProbeCounts = Readonly<Record<'ok' | 'failed' | 'pending' | 'unverified', number>>
 
 export type L2ProbeReport = Readonly<{
   progress: L2ProbeCounts

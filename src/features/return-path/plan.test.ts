@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { buildDmzModel, buildNodeLink } from '../../../test/framework/builders/plan/return-path-fixture.ts'
 import { mustParseIp } from '../../../test/framework/builders/must-parse-ip.ts'
+import { buildDmzModel, buildNodeLink } from '../../../test/framework/builders/plan/return-path-fixture.ts'
 import { chooseReturnPathMethod, listPoolGateways, placeGateway } from './plan.ts'
 
 const eth0 = buildNodeLink(0, '10.0.0.1/24', 'fd00::1/64')

@@ -18,7 +18,7 @@ export const CONTROL_PLANE_STATE_DIRECTORY = '/var/lib/metallb-control-plane'
 export const MIN_CONTROL_PLANE_KEY_BYTES = 16
 /** The default host ports. The proxy uses one port for each port of the VIP, counting up from `proxy`. */
 export const CONTROL_PLANE_PORTS = { memberlist: 7950, bfd: 7951, proxy: 7952, metrics: 7474, health: 17_474 } as const
-export const MAX_CONTROL_PLANE_PEERS = 16
+const MAX_CONTROL_PLANE_PEERS = 16
 /** Nodes that are not in --peers can join too. */
 export const MAX_CONTROL_PLANE_NODES = 2 * MAX_CONTROL_PLANE_PEERS
 /** A cluster has one VIP, or two while its address changes. */

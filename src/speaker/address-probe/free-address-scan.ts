@@ -53,7 +53,7 @@ export type FreeAddressScannerOptions = Readonly<{
  * Number of next free addresses, per pool and IP family, that are checked with ARP/NDP probes before they are
  * allocated.
  */
-export const PROBED_FREE_ADDRESSES_PER_POOL = 8
+const PROBED_FREE_ADDRESSES_PER_POOL = 8
 /**
  * Debounce delay before a scan, so that the scan never delays the first ARP/NDP reply for a newly allocated address.
  */

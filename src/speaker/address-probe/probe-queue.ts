@@ -26,7 +26,7 @@ export type ProbeQueueOptions = Readonly<{
 }>
 
 /** Cluster-wide rate limit for ARP/NDP probes. */
-export const MAX_PROBES_PER_SECOND = 5
+const MAX_PROBES_PER_SECOND = 5
 /**
  * Time to wait for the replies to a probe. Linux delays proxy ARP replies by a random time of up to 800 ms
  * (`proxy_delay`). Further probes are sent during the wait.

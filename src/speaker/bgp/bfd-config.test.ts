@@ -1,16 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { mustParseIp } from '../../../test/framework/builders/must-parse-ip.ts'
 import { buildPeer } from '../../../test/framework/builders/plan/cluster-state-fixture.ts'
 import { buildLink } from '../../../test/framework/fake/link-builder.ts'
 import { SimLinks } from '../../../test/framework/fake/network-links.ts'
 import type { BfdSessionConfig } from '../../bfd/session-manager.ts'
 import type { BfdProfile } from '../../model/peer/bfd-profile.ts'
 import type { Peer } from '../../model/peer/peer.ts'
-import { type Ip, parseIp } from '../../net/ip.ts'
 import type { Link } from '../../net/links.ts'
 import { type BfdSessionConfigInput, buildBfdSessionConfig } from './bfd-config.ts'
-import { mustParseIp } from '../../../test/framework/builders/must-parse-ip.ts'
 
 const PROFILE: BfdProfile = {
   name: 'fast',

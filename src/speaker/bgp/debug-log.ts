@@ -98,7 +98,7 @@ function decodeSent(bytes: Uint8Array): BgpMessage | MalformedMessage {
 }
 
 /** Converts a decoded BGP message to structured log fields. */
-export function convertBgpMessageToLogFields(message: BgpMessage | MalformedMessage): UnstructuredObject {
+function convertBgpMessageToLogFields(message: BgpMessage | MalformedMessage): UnstructuredObject {
   if ('malformed' in message) return { type: 'malformed', reason: message.malformed.reason }
 
   const { type } = message

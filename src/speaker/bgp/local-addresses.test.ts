@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { mustParseIp } from '../../../test/framework/builders/must-parse-ip.ts'
 import { buildNode, buildPeer } from '../../../test/framework/builders/plan/cluster-state-fixture.ts'
 import { buildLink } from '../../../test/framework/fake/link-builder.ts'
 import { SimLinks } from '../../../test/framework/fake/network-links.ts'
 import type { Peer } from '../../model/peer/peer.ts'
-import { formatIp, type Ip, parseIp } from '../../net/ip.ts'
+import { formatIp } from '../../net/ip.ts'
 import type { Link } from '../../net/links.ts'
 import { findOnLinkInterface } from '../../net/on-link.ts'
 import {
@@ -15,8 +16,6 @@ import {
   selectNextHops,
   selectRouterId,
 } from './local-addresses.ts'
-import { mustParseIp } from '../../../test/framework/builders/must-parse-ip.ts'
-
 
 function makeLink(name: string, linkLocal: string | null, ...prefixes: readonly string[]): Link {
   const addresses = prefixes.map((text) => {

@@ -1,13 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { mustParseIp } from '../../../test/framework/builders/must-parse-ip.ts'
 import { buildPeer } from '../../../test/framework/builders/plan/cluster-state-fixture.ts'
 import { buildLink } from '../../../test/framework/fake/link-builder.ts'
 import type { BgpPeerConfig } from '../../bgp/peer-config.ts'
 import type { Peer } from '../../model/peer/peer.ts'
-import { type Ip, parseIp } from '../../net/ip.ts'
 import { type BgpPeerContext, buildBgpPeerConfig } from './peer-config.ts'
-import { mustParseIp } from '../../../test/framework/builders/must-parse-ip.ts'
 
 const ETH0 = buildLink({ mac: null, linkLocal: 'fe80::5', addresses: [{ address: '192.168.1.10', prefixBits: 24 }] })
 const CONTEXT: BgpPeerContext = {

@@ -9,6 +9,7 @@ import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { SimClock } from '../../../test/framework/fake/clock.ts'
+import { waitUntil } from '../../../test/framework/netns/poll.ts'
 import type { DaemonContext } from '../../daemon/lifecycle.ts'
 import type { ObjectSource } from '../../lib/kube-object.ts'
 import { createLog } from '../../lib/log.ts'
@@ -16,7 +17,6 @@ import { ReadinessChecks } from '../../server/readiness.ts'
 import { prepareRunDirectory } from '../../server/run-directory.ts'
 import { Handover, replyForSuccessor } from './handover.ts'
 import type { RolloutState } from './rollout.ts'
-import { waitUntil } from '../../../test/framework/netns/poll.ts'
 
 const ADDRESS = '127.0.0.1'
 
@@ -28,7 +28,6 @@ async function findFreePort(): Promise<number> {
   await once(server.close(), 'close')
   return address.port
 }
-
 
 /** Creates the handover of one Pod. `state` is what its API server answers, and `restart` starts a new container. */
 function createPod(t: TestContext, port: number, state: RolloutState | null) {

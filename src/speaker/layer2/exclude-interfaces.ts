@@ -8,9 +8,9 @@ import type { InterfaceNamePattern } from '../../l2/interface-filter.ts'
 import { getErrorMessage, OperationalError } from '../../lib/errors.ts'
 import { isRecord } from '../../lib/unstructured.ts'
 
-export type ExcludeInterfacesFileError = Readonly<{ code: 'badExcludeFile' }>
+type ExcludeInterfacesFileError = Readonly<{ code: 'badExcludeFile' }>
 
-export const EXCLUDE_INTERFACES_FILE = '/etc/metallb/excludel2.yaml'
+const EXCLUDE_INTERFACES_FILE = '/etc/metallb/excludel2.yaml'
 const KEY = 'announcedInterfacesToExclude'
 const MAX_FILE_BYTES = 1024 * 1024
 const MAX_PATTERNS = 1000

@@ -26,7 +26,7 @@ export type MemberRow = Readonly<{
 }>
 
 /** The Layer 2 leader of one Service address. `leader` is null if no node announces the address. */
-export type AddressLeaderRow = Readonly<{ ip: string; service: string; leader: string | null }>
+type AddressLeaderRow = Readonly<{ ip: string; service: string; leader: string | null }>
 
 /** Response of the speaker's `members` admin API endpoint. */
 export type MembersResponse = Readonly<{

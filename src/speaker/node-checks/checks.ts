@@ -83,7 +83,7 @@ export type NodeCheckInput = Readonly<{
 type MemberlistState = NonNullable<NodeCheckInput['memberlist']>
 
 /** The reverse-path filter settings and default route of the speaker's network namespace. */
-export type RpFilterAndDefaultRoute = Readonly<{
+type RpFilterAndDefaultRoute = Readonly<{
   /** Names of the links with a strict reverse-path filter. */
   strictLinks: ReadonlySet<string>
   /** The link of the default route; null if there is none. */
@@ -94,8 +94,7 @@ export type RpFilterAndDefaultRoute = Readonly<{
  * A failed node check. `fix` is a command to run on the node; it is absent if the message already gives the
  * remediation.
  */
-export type NodeCheckFailure = Readonly<{ message: string; fix?: string }> &
-  Pick<Finding, 'pools' | 'peerNodes' | 'cause'>
+type NodeCheckFailure = Readonly<{ message: string; fix?: string }> & Pick<Finding, 'pools' | 'peerNodes' | 'cause'>
 
 const CHECKS: readonly (readonly [FixedSeverityCode, (input: NodeCheckInput) => NodeCheckFailure | null])[] = [
   ['speakerUnreachable', checkSpeakersReachable],

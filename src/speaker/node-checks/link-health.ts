@@ -15,7 +15,7 @@ import type { Pool } from '../../model/pool/pool.ts'
 import { formatIp, type Ip } from '../../net/ip.ts'
 
 /** A default gateway whose neighbor entry is unresolved. `attemptAgeMs` is the time since the kernel last tried. */
-export type UnresolvedGateway = Readonly<{ gateway: Ip; link: string; attemptAgeMs: number }>
+type UnresolvedGateway = Readonly<{ gateway: Ip; link: string; attemptAgeMs: number }>
 
 export type LinkHealthOptions = Readonly<{
   node: string

@@ -35,7 +35,7 @@ export type NodeGatewaysAndNameServers = Readonly<{ gateways: readonly string[];
  * The first speaker of the whole cluster reports all of its networks. That covers the networks in which no node is
  * known to be, such as one whose pool does not exist yet.
  */
-export function selectReportedNetworks({
+function selectReportedNetworks({
   node,
   model: { nodes, pools },
   links,

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import type { ConnectionRecord } from '../../framework/connections/connections.ts'
 import { exceedsThreshold } from '../report.ts'
 import type { BgpEventResult } from './bgp-figures.ts'
-import type { ConnectionRecord } from '../../framework/connections/connections.ts'
 import { buildFigures, formatComparison } from './figures.ts'
 import type { QueryRecord } from './queries.ts'
 import type { Variant } from './variants.ts'

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Derives the figures of the BGP benchmark. A figure for which nothing was observed is NaN, which exceeds any bound. */
-import { type Measurement, median } from '../measurement.ts'
+
 import {
   type ConnectionRecord,
   countBroken,
@@ -9,6 +9,7 @@ import {
   OUTAGE_WINDOW_MS,
   selectOpenAt,
 } from '../../framework/connections/connections.ts'
+import { type Measurement, median } from '../measurement.ts'
 import {
   buildDuplicatesFigure,
   buildLostQueriesFigure,

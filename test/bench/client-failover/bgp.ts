@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Causes the events of the BGP benchmark while a client uses the Services. */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { applyObjects } from '../../framework/lifecycle/fixture.ts'
 import { runKubectl } from '../../framework/apiserver/kubectl.ts'
+import { applyObjects } from '../../framework/lifecycle/fixture.ts'
 import { type BgpEventResult, CONTROL_EVENT, GRACEFUL_RESTART_EVENTS } from './bgp-figures.ts'
 import {
   type BenchRouter,

@@ -2,12 +2,12 @@
 /** The faults that hit the victim. Each resolves to the Unix time in milliseconds at which it took effect. */
 import assert from 'node:assert/strict'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { listContainerPids } from '../../framework/connections/random-disruptions.ts'
 import { LATE_BOOT_UPTIME_SECONDS } from '../../framework/cluster/cluster-node.ts'
+import { RETURN_WINDOW_MS } from '../../framework/connections/connections.ts'
+import { listContainerPids } from '../../framework/connections/random-disruptions.ts'
 import { SLOW_POLLING, waitUntil } from '../../framework/netns/poll.ts'
 import { run } from '../../framework/netns/run-command.ts'
 import { type BenchCluster, ECHO_PORT } from './cluster.ts'
-import { RETURN_WINDOW_MS } from '../../framework/connections/connections.ts'
 
 /** Long enough for the time series to show the recovery after the Node has become NotReady. */
 export const POWER_OFF_MS = 65_000

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Causes the events of the benchmark that has an ingress controller. Its addresses are announced on Layer 2. */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { applyObjects, findAddressesWonBy, WORKLOADS, waitForRollout } from '../../framework/lifecycle/fixture.ts'
 import { buildMetallbObject } from '../../framework/apiserver/object-builders.ts'
+import { applyObjects, findAddressesWonBy, WORKLOADS, waitForRollout } from '../../framework/lifecycle/fixture.ts'
 import { type BenchCluster, waitForAnnouncers } from './cluster.ts'
 import {
   blockLink,

@@ -2,8 +2,8 @@
 /** Causes the events of the Layer 2 benchmark while clients use the Services. */
 
 import { setTimeout as sleep } from 'node:timers/promises'
-import { findAddressesWonBy } from '../../framework/lifecycle/fixture.ts'
 import { buildMetallbObject } from '../../framework/apiserver/object-builders.ts'
+import { findAddressesWonBy } from '../../framework/lifecycle/fixture.ts'
 import { HAS_LINEAR_SYN_TIMEOUTS, MARGIN_MS, type RunningClient, startClient } from './client.ts'
 import { type BenchCluster, readSpeakerMemoryMib, rollSpeakers, waitForAnnouncers } from './cluster.ts'
 import {

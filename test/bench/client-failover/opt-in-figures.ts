@@ -3,8 +3,9 @@
  * Derives the figures that judge `controller.markDeadNodePods` and `speaker.handover`. A figure for which nothing was
  * observed is NaN, which exceeds any bound.
  */
-import type { Measurement } from '../measurement.ts'
+
 import { type ConnectionRecord, selectOpenAt } from '../../framework/connections/connections.ts'
+import type { Measurement } from '../measurement.ts'
 import { buildSlowOrFailedFigure, getReturnLimits, markAsReturn } from './outage-figures.ts'
 import type { SessionRecord } from './queries.ts'
 import { hasAgent, hasOptInValues, type Variant } from './variants.ts'

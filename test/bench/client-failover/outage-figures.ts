@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Derives the figures of a node's outage that Layer 2 and BGP share. A figure for which nothing was observed is NaN. */
-import type { Measurement } from '../measurement.ts'
+
 import { type ConnectionRecord, countOutcomes, RETURN_WINDOW_MS } from '../../framework/connections/connections.ts'
+import type { Measurement } from '../measurement.ts'
 import { isLost, type QueryRecord } from './queries.ts'
 
 /** With the policy Cluster, the share of new connections that may be slow or fail, and of queries that may be lost. */

@@ -2,7 +2,7 @@
 /** Classifies the UDP queries and sessions of a client. */
 
 /** A query is lost if it has no answer after this time. The client does not repeat it. */
-export const QUERY_TIMEOUT_MS = 1000
+const QUERY_TIMEOUT_MS = 1000
 
 export type QueryRecord = {
   /** Name of the series, which stands for one client and one Service. */

@@ -8,11 +8,11 @@ import { parseArgs } from 'node:util'
 import { prepareHost } from '../../../demo/cluster/prepare-host.ts'
 import { runDemo, tryParseOptions } from '../../../demo/run-demo.ts'
 import { createDemoLogger } from '../../../demo/run-steps.ts'
+import { formatTimeSeries } from '../../framework/connections/connections.ts'
 import { describeRun } from '../describe-run.ts'
 import { exceedsThreshold, formatReport } from '../report.ts'
 import { BGP } from './bgp.ts'
 import { type BenchCluster, createBenchCluster, installChart, rollSpeakers } from './cluster.ts'
-import { formatTimeSeries } from '../../framework/connections/connections.ts'
 import {
   buildFigures,
   buildVariantFigures,

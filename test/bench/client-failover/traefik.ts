@@ -3,9 +3,9 @@
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { join } from 'node:path'
-import { retry } from '../../framework/lifecycle/fixture.ts'
 import type { Manifest } from '../../framework/apiserver/api-client.ts'
 import { findDynamicLoader, PAUSE_IMAGE, WEB_IMAGE } from '../../framework/cluster/images.ts'
+import { retry } from '../../framework/lifecycle/fixture.ts'
 import { type BenchCluster, ECHO_PORT } from './cluster.ts'
 
 /** A Service selects either all of Traefik's Pods, or only those on the nodes that no fault hits. */

@@ -7,10 +7,10 @@ import { createServer, type OutgoingHttpHeaders } from 'node:http'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { getNestedList, getNestedString } from '../../../src/lib/unstructured.ts'
 import { CHART_DIRECTORY } from '../../../tools/generate/render-chart.ts'
-import { runHelm } from '../../framework/connections/connections-fixture.ts'
-import { retry, WORKLOADS, waitForRollout } from '../../framework/lifecycle/fixture.ts'
 import { CONTROL_PLANE } from '../../framework/cluster/e2e-cluster.ts'
 import { isPodReady } from '../../framework/cluster/e2e-fixture.ts'
+import { runHelm } from '../../framework/connections/connections-fixture.ts'
+import { retry, WORKLOADS, waitForRollout } from '../../framework/lifecycle/fixture.ts'
 import type { BenchCluster } from './cluster.ts'
 
 const PULL_MS = 15_000

@@ -37,7 +37,7 @@ export const API_PORT = 6443
 export const VIP = { IPv4: '192.168.1.10', IPv6: 'fd00:1::10' } as const
 export const ETCD = { address: '192.168.1.1', port: 2379 } as const
 export const OUTSIDE_HOST = 'outside'
-export const DEFAULT_API_SETTINGS: ApiServerSettings = {
+const DEFAULT_API_SETTINGS: ApiServerSettings = {
   shutdownDelaySeconds: 0,
   allowsAnonymous: true,
   hasStackedEtcd: false,

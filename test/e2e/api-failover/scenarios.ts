@@ -9,7 +9,7 @@ import type { ApiFailoverFixture } from './fixture.ts'
 import type { LoadBalancer } from './load-balancers.ts'
 import { measureEtcdLossWithConfig, measureEtcdLossWithToken, measurePartition } from './stacked-etcd.ts'
 
-export type Run = Readonly<{
+type Run = Readonly<{
   fixture: ApiFailoverFixture
   balancer: LoadBalancer
   proxyMode: KubeProxyMode

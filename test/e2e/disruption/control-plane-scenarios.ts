@@ -2,8 +2,8 @@
 /** Failure scenarios for the controllers, the API server and etcd. */
 import assert from 'node:assert/strict'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { buildService } from '../../framework/apiserver/object-builders.ts'
 import { listAssignedAddresses, waitForAddress } from '../../framework/apiserver/controller-fixture.ts'
+import { buildService } from '../../framework/apiserver/object-builders.ts'
 import type { FailureFixture } from './failure-fixture.ts'
 import { restartSpeaker } from './speaker-scenarios.ts'
 

@@ -9,6 +9,7 @@ import { rankL2Candidates } from '../../../src/plan/l2-election.ts'
 import type { Manifest } from '../../framework/apiserver/api-client.ts'
 import { type ApiServer, startApiServer } from '../../framework/apiserver/api-server.ts'
 import { applyManifests, readInstallManifests } from '../../framework/apiserver/apply-manifests.ts'
+import { waitForAddress } from '../../framework/apiserver/controller-fixture.ts'
 import { buildPodEnv, createPod } from '../../framework/apiserver/emulated-pod.ts'
 import { MetallbProcess } from '../../framework/apiserver/metallb-process.ts'
 import {
@@ -19,6 +20,7 @@ import {
   createNode,
 } from '../../framework/apiserver/object-builders.ts'
 import { createScratchDirectory } from '../../framework/apiserver/scratch-directory.ts'
+import { ArpProber } from '../../framework/netns/arp-prober.ts'
 import { buildNetwork } from '../../framework/netns/bridge-network.ts'
 import { renderKubeProxyRules, type ServiceFrontend } from '../../framework/netns/fake-kube-proxy.ts'
 import { LoggedProcess } from '../../framework/netns/logged-process.ts'
@@ -33,8 +35,6 @@ import {
   UPLINK_ROUTER_CONFIGS,
 } from '../../framework/netns/uplink-router-config.ts'
 import { waitForNextHops } from '../../framework/netns/wait-for-bgp.ts'
-import { waitForAddress } from '../../framework/apiserver/controller-fixture.ts'
-import { ArpProber } from '../../framework/netns/arp-prober.ts'
 
 export const NODES = ['node-1', 'node-2', 'node-3'] as const
 export type NodeName = (typeof NODES)[number]

@@ -9,19 +9,26 @@ import { join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import { electL2OwnerNode } from '../../../src/plan/l2-election.ts'
 import { CHART_DIRECTORY } from '../../../tools/generate/render-chart.ts'
+import { runKubectl } from '../../framework/apiserver/kubectl.ts'
 import { getNestedField } from '../../framework/apiserver/nested-field.ts'
 import type { ClusterNode, KubeProxyMode } from '../../framework/cluster/cluster-node.ts'
 import { buildE2eCluster, type E2eCluster } from '../../framework/cluster/e2e-cluster.ts'
-import { applyYaml, E2E_TIMEOUT_MS, METALLB_NAMESPACE_ARGS, retryUntilAccepted, waitForKubeProxy, writeTempYaml } from '../../framework/cluster/e2e-fixture.ts'
-import { runKubectl } from '../../framework/apiserver/kubectl.ts'
+import {
+  applyYaml,
+  E2E_TIMEOUT_MS,
+  METALLB_NAMESPACE_ARGS,
+  retryUntilAccepted,
+  waitForKubeProxy,
+  writeTempYaml,
+} from '../../framework/cluster/e2e-fixture.ts'
 import { buildDownloadImage, buildFakeNginxImage, DOWNLOAD_IMAGE } from '../../framework/cluster/images.ts'
+import { runHelm } from '../../framework/connections/connections-fixture.ts'
 import { pollUntil } from '../../framework/netns/poll.ts'
 import { run } from '../../framework/netns/run-command.ts'
 import { getSandboxDirectory } from '../../framework/netns/sandbox.ts'
 import { BirdRouter } from '../../framework/routers/bird.ts'
-import { runHelm } from '../../framework/connections/connections-fixture.ts'
-import type { ReaderShell } from '../../framework/tutorials/doc-page-runner.ts'
 import { BIRD_ECMP_CONFIG } from '../../framework/routers/router-hosts.ts'
+import type { ReaderShell } from '../../framework/tutorials/doc-page-runner.ts'
 import { createReaderShell, NGINX } from '../../framework/tutorials/start-fixture.ts'
 import { buildDmzNetwork, DMZ_GATEWAYS, type DmzLink, type DmzNetwork, getDmzAddresses } from './network.ts'
 

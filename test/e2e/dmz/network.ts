@@ -16,10 +16,10 @@ import type { E2eCluster } from '../../framework/cluster/e2e-cluster.ts'
 import { addHosts } from '../../framework/netns/bridge-network.ts'
 import { disableChecksumOffload } from '../../framework/netns/checksum-offload.ts'
 import { formatEcmpHashSysctls } from '../../framework/netns/ecmp-hash.ts'
+import { runIpBatch } from '../../framework/netns/ip-batch.ts'
 import type { NetnsHost } from '../../framework/netns/netns-host.ts'
 import { run } from '../../framework/netns/run-command.ts'
 import { buildRouterHostPlan } from '../../framework/routers/router-hosts.ts'
-import { runIpBatch } from '../../framework/netns/ip-batch.ts'
 
 export const DMZ_GATEWAYS = ['203.0.113.1', '2001:db8:d::1'] as const
 
@@ -62,7 +62,6 @@ export function getDmzAddresses(node: ClusterNode): readonly [string, string] {
   return [`203.0.113.${getNodeSuffix(node)}`, `2001:db8:d::${getNodeSuffix(node)}`]
 }
 
-
 function formatAddressCommands(device: string, [ipv4, ipv6]: readonly [string, string]): string[] {
   return [`address replace ${ipv4}/24 dev ${device}`, `address replace ${ipv6}/64 dev ${device} nodad`]
 }
@@ -88,19 +87,25 @@ export async function buildDmzNetwork({ nodes, client }: E2eCluster): Promise<Dm
     `link set ${formatDmzPort(host)} master dmz up`,
   ])
   await run(['ip', '-batch', '-'], ['link add dmz up type bridge mcast_snooping 0', ...links].join('\n'))
-  await runIpBatch('firewall', ['link add wan up type veth peer name eth0 netns outside',
-'link set dmz up',
-'address add 2001:db8:1::1/64 dev eth0 nodad',
-...formatAddressCommands('dmz', DMZ_GATEWAYS),
-...formatAddressCommands('wan', ['198.51.100.1', '2001:db8:e::1'])])
+  await runIpBatch('firewall', [
+    'link add wan up type veth peer name eth0 netns outside',
+    'link set dmz up',
+    'address add 2001:db8:1::1/64 dev eth0 nodad',
+    ...formatAddressCommands('dmz', DMZ_GATEWAYS),
+    ...formatAddressCommands('wan', ['198.51.100.1', '2001:db8:e::1']),
+  ])
   await firewall.run(['sysctl', '-w', 'net.ipv6.conf.all.forwarding=1', ...formatEcmpHashSysctls('ipv6')])
   await firewall.run(['nft', '-f', '-'], FIREWALL_RULES)
-  await runIpBatch('outside', ['link set eth0 up',
-...formatAddressCommands('eth0', ['198.51.100.100', '2001:db8:e::100']),
-...formatDefaultRoutes('198.51.100.1', '2001:db8:e::1')])
-  await runIpBatch('dmz-host', ['link set eth0 up',
-...formatAddressCommands('eth0', ['203.0.113.100', '2001:db8:d::100']),
-...formatDefaultRoutes(...DMZ_GATEWAYS)])
+  await runIpBatch('outside', [
+    'link set eth0 up',
+    ...formatAddressCommands('eth0', ['198.51.100.100', '2001:db8:e::100']),
+    ...formatDefaultRoutes('198.51.100.1', '2001:db8:e::1'),
+  ])
+  await runIpBatch('dmz-host', [
+    'link set eth0 up',
+    ...formatAddressCommands('eth0', ['203.0.113.100', '2001:db8:d::100']),
+    ...formatDefaultRoutes(...DMZ_GATEWAYS),
+  ])
   for (const { name } of [client, ...nodes]) {
     await runIpBatch(name, formatDefaultRoutes('192.168.1.1', '2001:db8:1::1'))
   }
@@ -125,8 +130,7 @@ export class DmzNetwork {
       const addresses = hasAddress
         ? formatAddressCommands('eth1', getDmzAddresses(node))
         : ['address flush dev eth1 scope global']
-      await runIpBatch(node.name, [`link set eth1 mtu ${mtu}`,
-...addresses])
+      await runIpBatch(node.name, [`link set eth1 mtu ${mtu}`, ...addresses])
       await node.host.run(['sysctl', '-w', 'net.ipv4.conf.all.rp_filter=0', `net.ipv4.conf.eth1.rp_filter=${rpFilter}`])
     }
   }

@@ -4,8 +4,8 @@ import '../../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
 import { existsSync } from 'node:fs'
 import { test } from 'node:test'
-import { getReleasedPath } from '../../framework/released-version.ts'
 import { type SpeakerOptions, Subnet } from '../../framework/netns/control-plane-fixture.ts'
+import { getReleasedPath } from '../../framework/released-version.ts'
 
 const CURRENT: SpeakerOptions = {}
 const RELEASED: SpeakerOptions = {

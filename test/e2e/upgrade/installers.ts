@@ -4,12 +4,12 @@ import { cpSync, mkdtempSync, readFileSync, writeFileSync } from 'node:fs'
 import { join, relative } from 'node:path'
 import { IMAGE_NAMES, LOCAL_REPOSITORY } from '../../../tools/build/images.ts'
 import { renderChart, WITH_AGENT } from '../../../tools/generate/render-chart.ts'
+import { runKubectl } from '../../framework/apiserver/kubectl.ts'
 import { CHART_UNDER_TEST, VALUES_ON } from '../../framework/cluster/chart-under-test.ts'
 import type { E2eCluster } from '../../framework/cluster/e2e-cluster.ts'
 import { METALLB_NAMESPACE_ARGS, writeTempYaml } from '../../framework/cluster/e2e-fixture.ts'
-import { runKubectl } from '../../framework/apiserver/kubectl.ts'
-import { getReleasedPath } from '../../framework/released-version.ts'
 import { runHelm } from '../../framework/connections/connections-fixture.ts'
+import { getReleasedPath } from '../../framework/released-version.ts'
 
 /** A way to install the project, always with the nftables agent and the fleet controller. No step waits for Pods. */
 export type Installer = Readonly<{

@@ -20,6 +20,7 @@ import {
 } from '../../framework/apiserver/object-builders.ts'
 import { createScratchDirectory } from '../../framework/apiserver/scratch-directory.ts'
 import { CURRENT_COMMIT } from '../../framework/current-build.ts'
+import { waitForArpReplyState } from '../../framework/netns/arp-client.ts'
 import {
   buildUptimeCommand,
   createVethPairWithoutIpv6,
@@ -29,7 +30,6 @@ import {
 import { eventually } from '../../framework/netns/poll.ts'
 import { run } from '../../framework/netns/run-command.ts'
 import { getReleasedPath } from '../../framework/released-version.ts'
-import { waitForArpReplyState } from '../../framework/netns/arp-client.ts'
 
 const NODE_IP = '192.0.2.11'
 const SERVICE_IP = '192.0.2.100'

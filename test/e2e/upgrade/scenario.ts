@@ -8,15 +8,18 @@ import { isDeepStrictEqual } from 'node:util'
 import { getNestedList, getNestedString } from '../../../src/lib/unstructured.ts'
 import { IMAGE_NAMES, VERSION } from '../../../tools/build/images.ts'
 import type { Manifest } from '../../framework/apiserver/api-client.ts'
+import { runKubectl } from '../../framework/apiserver/kubectl.ts'
 import { getNestedField } from '../../framework/apiserver/nested-field.ts'
 import { buildService } from '../../framework/apiserver/object-builders.ts'
 import { METALLB_NAMESPACE_ARGS, waitForLoadBalancerIp } from '../../framework/cluster/e2e-fixture.ts'
-import { runKubectl } from '../../framework/apiserver/kubectl.ts'
+import {
+  type ConnectionForwardingFixture,
+  createConnectionForwardingFixture,
+} from '../../framework/connections/connections-fixture.ts'
 import { CURRENT_COMMIT } from '../../framework/current-build.ts'
 import { eventually } from '../../framework/netns/poll.ts'
 import { run } from '../../framework/netns/run-command.ts'
 import { getReleasedPath } from '../../framework/released-version.ts'
-import { type ConnectionForwardingFixture, createConnectionForwardingFixture } from '../../framework/connections/connections-fixture.ts'
 import { type Installer, RELEASED_TAG, waitForRollout } from './installers.ts'
 import {
   assertContains,

@@ -9,11 +9,7 @@ import type { Manifest } from './api-client.ts'
 import type { ApiServer } from './api-server.ts'
 import { readInstallManifests, readManifests } from './apply-manifests.ts'
 import { type AuditEvent } from './audit-log.ts'
-import {
-  MetallbProcess,
-  type MetallbProcessOptions,
-  SHORT_LEASE_FLAGS,
-} from './metallb-process.ts'
+import { MetallbProcess, type MetallbProcessOptions, SHORT_LEASE_FLAGS } from './metallb-process.ts'
 import { getNestedField } from './nested-field.ts'
 import { type ObjectsByName, waitForObject, waitForObjects } from './wait-for-objects.ts'
 

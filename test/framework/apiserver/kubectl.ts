@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Runs kubectl against an API server of the tests, as its administrator. */
-import { type SpawnSyncReturns, execFileSync, spawnSync } from 'node:child_process'
+import { execFileSync, type SpawnSyncReturns, spawnSync } from 'node:child_process'
 import { delimiter, dirname, join } from 'node:path'
 import { run } from '../netns/run-command.ts'
 import type { ApiServer } from './api-server.ts'
@@ -9,8 +9,11 @@ type Server = Pick<ApiServer, 'kubectl' | 'kubeconfig'>
 
 const PLUGIN_DIRECTORY = join(import.meta.dirname, '../../../bin')
 
-/** Runs kubectl and returns its stdout. Throws a `CommandError` with its stderr on failure. */
-export async function runKubectl({ server }: Readonly<{ server: Server }>, ...args: readonly string[]): Promise<string> {
+/** Runs kubectl and returns its stdout. Throws an `OperationalError` with its stderr on failure. */
+export async function runKubectl(
+  { server }: Readonly<{ server: Server }>,
+  ...args: readonly string[]
+): Promise<string> {
   return await run([server.kubectl, '--kubeconfig', server.kubeconfig, ...args])
 }
 

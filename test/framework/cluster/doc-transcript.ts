@@ -10,7 +10,7 @@
  */
 import { type CodeBlock, parseCodeBlocks } from '../markdown-blocks.ts'
 
-export type FileStep = Readonly<{ type: 'file'; heading: string; name: string; text: string }>
+type FileStep = Readonly<{ type: 'file'; heading: string; name: string; text: string }>
 export type CommandStep = Readonly<{
   type: 'command'
   heading: string

@@ -8,19 +8,17 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { OperationalError } from '../../../src/lib/errors.ts'
 import type { Manifest } from '../apiserver/api-client.ts'
+import { runKubectl } from '../apiserver/kubectl.ts'
 import { getNestedField } from '../apiserver/nested-field.ts'
 import { type ObjectLocation, waitForObjects } from '../apiserver/wait-for-objects.ts'
 import { createExpectationError, pollUntil } from '../netns/poll.ts'
-import { run } from '../netns/run-command.ts'
 import type { E2eCluster } from './e2e-cluster.ts'
-import { runKubectl } from '../apiserver/kubectl.ts'
 
 export const E2E_TIMEOUT_MS = 60_000
 const DEPLOY = join(import.meta.dirname, '../../../deploy/manifests')
 const MANIFESTS = join(import.meta.dirname, '../../../demo/cluster/manifests')
 const NAMESPACE = 'metallb-system'
 export const METALLB_NAMESPACE_ARGS = ['-n', NAMESPACE] as const
-
 
 /** Runs `kubectl apply -k deploy/manifests`. */
 export async function installMetallb(fixture: E2eCluster): Promise<void> {

@@ -44,7 +44,7 @@ export class KubeadmNode extends ClusterNode {
   }
 
   /**
-   * Runs a shell command as root in the node's home directory, and returns its stdout. Throws a `CommandError` on
+   * Runs a shell command as root in the node's home directory, and returns its stdout. Throws an `OperationalError` on
    * failure.
    */
   async runShell(command: string): Promise<string> {

@@ -7,8 +7,8 @@ import { execFileSync } from 'node:child_process'
 import { cpSync, mkdtempSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { listRepoFiles, ROOT } from '../repo-files.ts'
 import { runAfterExit } from '../apiserver/cleanup-after-exit.ts'
+import { listRepoFiles, ROOT } from '../repo-files.ts'
 
 /** A copy of the repository without node_modules, like a new clone. The cases change a file in it. */
 const clone = mkdtempSync(join(tmpdir(), 'metallb-quickstart-'))

@@ -19,7 +19,7 @@ const START_TIMEOUT_MS = 30_000
  * Starts an empty registry on `host` (`ADDRESS:PORT`), with its storage under `directory`, and resolves once it
  * responds. It ends with this process.
  */
-export async function startRegistry(directory: string, host: string): Promise<Registry> {
+async function startRegistry(directory: string, host: string): Promise<Registry> {
   const home = mkdtempSync(join(directory, 'registry-'))
   const config = join(home, 'config.yml')
   const storage = { filesystem: { rootdirectory: join(home, 'storage') } }

@@ -8,17 +8,23 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { join } from 'node:path'
 import { CHART_DIRECTORY, ensureHelmBinary } from '../../../tools/generate/render-chart.ts'
-import { buildE2eCluster, type E2eCluster } from '../cluster/e2e-cluster.ts'
-import { applyYaml, METALLB_NAMESPACE_ARGS, retryUntilAccepted, waitForKubeProxy, waitForLoadBalancerIp } from '../cluster/e2e-fixture.ts'
 import { runKubectl } from '../apiserver/kubectl.ts'
+import { buildE2eCluster, type E2eCluster } from '../cluster/e2e-cluster.ts'
+import {
+  applyYaml,
+  METALLB_NAMESPACE_ARGS,
+  retryUntilAccepted,
+  waitForKubeProxy,
+  waitForLoadBalancerIp,
+} from '../cluster/e2e-fixture.ts'
 import { buildEchoImage } from '../cluster/images.ts'
 import { disableChecksumOffload } from '../netns/checksum-offload.ts'
 import { run } from '../netns/run-command.ts'
 import { getSandboxDirectory } from '../netns/sandbox.ts'
 import type { BirdRouter } from '../routers/bird.ts'
+import { BIRD_ECMP_CONFIG } from '../routers/router-hosts.ts'
 import { CLIENT_IP, startClientRouter } from './client-router.ts'
 import type { LoadClientCommand, LoadClientStats } from './connections-client.ts'
-import { BIRD_ECMP_CONFIG } from '../routers/router-hosts.ts'
 
 export type ConnectionForwardingFixture = E2eCluster &
   Readonly<{

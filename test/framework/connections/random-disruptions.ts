@@ -5,11 +5,11 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { getNestedList, getNestedString } from '../../../src/lib/unstructured.ts'
+import { runKubectl } from '../apiserver/kubectl.ts'
 import { getNestedField } from '../apiserver/nested-field.ts'
 import { type ClusterNode, LATE_BOOT_UPTIME_SECONDS } from '../cluster/cluster-node.ts'
 import type { E2eCluster } from '../cluster/e2e-cluster.ts'
 import { isPodReady, METALLB_NAMESPACE_ARGS, waitForSpeakerPod } from '../cluster/e2e-fixture.ts'
-import { runKubectl } from '../apiserver/kubectl.ts'
 import { listCgroupPids } from '../cluster/host-isolation.ts'
 import { pollUntil } from '../netns/poll.ts'
 import { readFileIfExists } from '../netns/read-file-if-exists.ts'

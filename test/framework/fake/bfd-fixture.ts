@@ -12,16 +12,16 @@ import {
 } from '../../../src/bfd/session-manager.ts'
 import { createLog } from '../../../src/lib/log.ts'
 import type { DatagramSocket, SocketAddress, SocketFactory } from '../../../src/net/socket-interfaces.ts'
+import { createSeededRandom } from '../seeded-random.ts'
 import { SimBfdFastPath } from './bfd-fast-path.ts'
 import { SimClock } from './clock.ts'
 import { SimNetwork } from './network.ts'
 import { SuspendableClock } from './suspendable-clock.ts'
-import { createSeededRandom } from '../seeded-random.ts'
 
 export const ADDRESS_A = '192.0.2.1'
 export const ADDRESS_B = '192.0.2.2'
 /** Default BFD profile of the tests: an interval of 100 ms and a detect multiplier of 3. */
-export const DEFAULT_BFD_PROFILE: BfdProfileTimers = {
+const DEFAULT_BFD_PROFILE: BfdProfileTimers = {
   transmitMs: 100,
   receiveMs: 100,
   detectMult: 3,

@@ -22,11 +22,11 @@ import { BgpServer } from '../../../src/bgp/server.ts'
 import { BgpSession, type SendMessageFn } from '../../../src/bgp/session.ts'
 import { formatIp, parseIp } from '../../../src/net/ip.ts'
 import { formatCidr, parseCidr } from '../../../src/net/prefix.ts'
+import { createSeededRandom } from '../seeded-random.ts'
 import { SimBgpNetwork, type SimPeerSockets } from './bgp-sockets.ts'
 import { SimClock } from './clock.ts'
 import { SimNetwork } from './network.ts'
 import { SuspendableClock } from './suspendable-clock.ts'
-import { createSeededRandom } from '../seeded-random.ts'
 
 export const BGP_PORT = 179
 const NODE_ASN = 64_500

@@ -19,15 +19,15 @@ import type { SpeakerOptions } from '../../../src/speaker/speaker-options.ts'
 import { type BgpStatusContent, buildBgpStatusContent } from '../../../src/speaker/status/service-status-kinds.ts'
 import * as objects from '../builders/model/kube-objects.ts'
 import { SimBfdFastPath } from './bfd-fast-path.ts'
+import * as bfd from './bfd-fixture.ts'
 import type { SimPeerSockets } from './bgp-sockets.ts'
+import { BgpSpeakerSimulation, SimBgpRouter, type SimRouterSession } from './bgp-speaker-fixture.ts'
 import { buildLink } from './link-builder.ts'
 import { MemoryApiServer } from './memory-api-server.ts'
 import { SimNeighborFastPath } from './neighbor-fast-path.ts'
 import { SimNetwork } from './network.ts'
 import { SimLinks } from './network-links.ts'
 import { SimRouterDiscovery } from './router-discovery.ts'
-import * as bfd from './bfd-fixture.ts'
-import { BgpSpeakerSimulation, SimBgpRouter, type SimRouterSession } from './bgp-speaker-fixture.ts'
 
 export const NODE_IPV4 = '10.0.0.11'
 export const NODE_IPV6 = 'fd00::11'
@@ -83,7 +83,7 @@ export function buildServiceObjects(name: string, ips: readonly string[], spec: 
 /**
  * Objects that every test starts with: two Nodes, a pool, and one Service at 192.0.2.1 that is advertised to all peers.
  */
-export const BASE_OBJECTS: readonly KubeObject[] = [
+const BASE_OBJECTS: readonly KubeObject[] = [
   objects.buildNamespaceObject('default'),
   objects.buildNodeObject('iris2'),
   buildLocalNode(),

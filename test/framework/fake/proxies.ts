@@ -7,7 +7,7 @@ import { connect, createServer, type Server, type Socket } from 'node:net'
 import { getNestedField } from '../../../src/lib/unstructured.ts'
 
 /** The `host:port` that a client has asked for, and its `user:password` or ''. */
-export type TunnelRequest = Readonly<{ target: string; credentials: string }>
+type TunnelRequest = Readonly<{ target: string; credentials: string }>
 export type FakeProxy = Readonly<{ port: number; requests: readonly TunnelRequest[]; close(): void }>
 
 const SOCKS_METHOD = { none: 0, password: 2 }

@@ -90,7 +90,7 @@ export class FleetCluster {
   }
 
   /**
-   * Runs kubectl, or the plugin if the first argument is `metallb`, as the administrator. Throws a `CommandError` with
+   * Runs kubectl, or the plugin if the first argument is `metallb`, as the administrator. Throws an `OperationalError` with
    * its stderr on failure.
    */
   async kubectl(args: readonly string[], input?: string): Promise<string> {

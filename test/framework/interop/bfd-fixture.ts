@@ -27,7 +27,7 @@ export type SpeakerPeerStatus = Readonly<{
   bfd: SpeakerBfdStatus | null
 }>
 
-export type SpeakerBfdStatus = Readonly<{
+type SpeakerBfdStatus = Readonly<{
   state: string
   intervalMs: number
   detectMs: number

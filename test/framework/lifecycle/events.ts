@@ -9,9 +9,9 @@ import type { Manifest } from '../apiserver/api-client.ts'
 import type { ClusterNode } from '../cluster/cluster-node.ts'
 import { isNodeReady } from '../cluster/e2e-cluster.ts'
 import { waitForKubeProxy } from '../cluster/e2e-fixture.ts'
-import { run } from '../netns/run-command.ts'
 import { runHelm } from '../connections/connections-fixture.ts'
 import { listContainerPids, POWER_OFF_MS, setNodeDrain } from '../connections/random-disruptions.ts'
+import { run } from '../netns/run-command.ts'
 import {
   applyObjects,
   buildRouterConfig,

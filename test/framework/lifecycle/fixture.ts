@@ -8,19 +8,19 @@ import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { electL2OwnerNode } from '../../../src/plan/l2-election.ts'
 import type { Manifest } from '../apiserver/api-client.ts'
+import { runKubectl } from '../apiserver/kubectl.ts'
 import { buildMetallbObject, buildService } from '../apiserver/object-builders.ts'
 import { CHART_UNDER_TEST } from '../cluster/chart-under-test.ts'
 import type { ClusterNode } from '../cluster/cluster-node.ts'
 import { buildE2eCluster, type E2eCluster } from '../cluster/e2e-cluster.ts'
-import { runKubectl } from '../apiserver/kubectl.ts'
 import { buildFakeNginxImage } from '../cluster/images.ts'
+import { CLIENT_IP } from '../connections/client-router.ts'
+import { runHelm } from '../connections/connections-fixture.ts'
+import { listContainerPids } from '../connections/random-disruptions.ts'
 import { eventually } from '../netns/poll.ts'
 import { getSandboxDirectory } from '../netns/sandbox.ts'
 import { BirdRouter } from '../routers/bird.ts'
 import type { RouterAddressFamily, RouterConfig, RouterNeighborConfig } from '../routers/router.ts'
-import { CLIENT_IP } from '../connections/client-router.ts'
-import { runHelm } from '../connections/connections-fixture.ts'
-import { listContainerPids } from '../connections/random-disruptions.ts'
 import { ServiceObserver } from './observer.ts'
 
 export type PoolName = (typeof POOLS)[number]
@@ -75,7 +75,7 @@ export function findAddressesWonBy(winners: readonly string[], candidates = winn
 }
 
 /** Each revision of a pool has a larger IPv4 range than the last, and another IPv6 prefix. */
-export class AddressPools {
+class AddressPools {
   readonly #revisions = { lan: 1, routed: 1 }
   /** Whether the pools have spec.loadBalancing. */
   readonly isBalanced: boolean

@@ -58,7 +58,7 @@ export type FaultKind = (typeof FAULT_KINDS)[number]
 /** `address` selects the faulty node: it is the owner of the Layer 2 address with this index, modulo their number. */
 export type LifecycleFault = Readonly<{ kind: FaultKind; address: number }>
 
-export const FAULT_KINDS = ['drop-forwarded-packets', 'delete-kube-proxy-rules', 'cut-switch-port'] as const
+const FAULT_KINDS = ['drop-forwarded-packets', 'delete-kube-proxy-rules', 'cut-switch-port'] as const
 export const EVENT_KINDS = Object.keys(TRAITS).filter((key): key is EventKind => key in TRAITS)
 export const FULL_ROUND_COUNT = 4
 /** The run of `make test-all`. It adds a node, slows the API server down, and changes a node's address. */

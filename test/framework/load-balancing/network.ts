@@ -13,8 +13,8 @@ import { formatEcmpHashSysctls } from '../netns/ecmp-hash.ts'
 import { NetnsHost } from '../netns/netns-host.ts'
 import { waitUntil } from '../netns/poll.ts'
 import { run } from '../netns/run-command.ts'
-import { BirdRouter } from '../routers/bird.ts'
 import { applyNftScript } from '../nftables/conn-forwarding-fixture.ts'
+import { BirdRouter } from '../routers/bird.ts'
 
 /** Subnet N is 10.0.N.0/24 and fd00:0:N::/64. The Pods of node N are in subnet N. */
 export type Subnet = number

@@ -7,12 +7,12 @@ import { NAMESPACE } from '../apiserver/credentials.ts'
 import { ensureKubernetesBinaries } from '../apiserver/kubernetes-binaries.ts'
 import { createNode } from '../apiserver/object-builders.ts'
 import { createScratchDirectory } from '../apiserver/scratch-directory.ts'
+import { buildSpeakerPod, SPEAKER_LABEL_SELECTOR } from '../apiserver/speaker-memberlist-fixture.ts'
 import { hasKubeProxyRules } from '../cluster/cluster-node.ts'
 import { LoggedProcess } from '../netns/logged-process.ts'
 import { runIp } from '../netns/network-namespace.ts'
 import { waitUntil } from '../netns/poll.ts'
 import { AGENT_BINARY, buildNetnsCommand } from '../nftables/conn-forwarding-fixture.ts'
-import { buildSpeakerPod, SPEAKER_LABEL_SELECTOR } from '../apiserver/speaker-memberlist-fixture.ts'
 import { formatAddresses, formatNodeAddresses, POD_CIDRS, POD_NUMBERS, runIn } from './network.ts'
 
 export const POLLING = { timeoutMs: 180_000, intervalMs: 1000 }

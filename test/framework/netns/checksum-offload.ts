@@ -9,7 +9,7 @@ done`
 
 /**
  * Turns off checksum offload on the veth interfaces of the named network namespaces. By default, it does so in this
- * process's namespace and in all named ones. Call it once the last veth pair exists. Throws a `CommandError` if
+ * process's namespace and in all named ones. Call it once the last veth pair exists. Throws an `OperationalError` if
  * `ethtool` is missing.
  *
  * With offload, the sender leaves a TCP or UDP checksum to the veth, which never computes it, and the receiver trusts

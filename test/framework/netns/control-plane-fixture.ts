@@ -16,16 +16,16 @@ import {
 } from '../../../src/features/control-plane/status.ts'
 import { CONTROL_PLANE_PORTS, type ControlPlanePhase } from '../../../src/model/node/control-plane.ts'
 import { generateCertificates } from '../apiserver/credentials.ts'
+import { AGENT_BINARY } from '../nftables/conn-forwarding-fixture.ts'
 import { addHosts, buildNetwork } from './bridge-network.ts'
 import { disableChecksumOffload } from './checksum-offload.ts'
 import { buildControlPlaneCommands } from './control-plane-commands.ts'
+import type { ServerMode } from './control-plane-server.ts'
 import { LoggedProcess } from './logged-process.ts'
 import type { NetnsHost } from './netns-host.ts'
 import { pollUntil } from './poll.ts'
 import { run } from './run-command.ts'
 import { getSandboxDirectory } from './sandbox.ts'
-import { AGENT_BINARY } from '../nftables/conn-forwarding-fixture.ts'
-import type { ServerMode } from './control-plane-server.ts'
 
 export type Family = 'IPv4' | 'IPv6'
 export type SpeakerOptions = Readonly<{

@@ -110,10 +110,7 @@ export async function waitForCondition(
 }
 
 /** Returns each step's name and its result in the table that the demo prints. */
-export function parseStepResults(
-  scenario: Scenario,
-  output: string,
-): [string, string | undefined][] {
+export function parseStepResults(scenario: Scenario, output: string): [string, string | undefined][] {
   const lines = output.split('\n')
   return scenario.map(({ name }) => [
     name,

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { KUBE_PROXY_TABLE } from './fake-kube-proxy.ts'
 import { diagnoseController, diagnoseKubeProxy, diagnoseResponder } from './diagnose-failure.ts'
+import { KUBE_PROXY_TABLE } from './fake-kube-proxy.ts'
 
 const buildStoppedDaemon = (name: string) => ({ describe: () => `${name} is stopped` })
 

@@ -9,7 +9,7 @@ import { getNestedField, getNestedList, getNestedString } from '../../../src/lib
 import { readFileIfExists } from './read-file-if-exists.ts'
 
 export type BackendPod = Readonly<{ pod: string; node: string; ip: string; port: number }>
-export type ServicePort = Readonly<{ protocol: string; port: number; backends: readonly BackendPod[] }>
+type ServicePort = Readonly<{ protocol: string; port: number; backends: readonly BackendPod[] }>
 /**
  * A Service of type LoadBalancer, with the ready Pods behind each port. `isLocal` is true if its externalTrafficPolicy
  * is `Local`.

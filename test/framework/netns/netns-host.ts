@@ -36,7 +36,7 @@ export class NetnsHost {
   }
 
   /**
-   * Runs a command to completion in the host's namespace and returns its stdout. Throws a `CommandError` on failure.
+   * Runs a command to completion in the host's namespace and returns its stdout. Throws an `OperationalError` on failure.
    */
   async run(command: readonly string[], input?: string): Promise<string> {
     return await run(['ip', 'netns', 'exec', this.name, ...command], input)

@@ -3,12 +3,10 @@
 import { spawn } from 'node:child_process'
 import { OperationalError } from '../../../src/lib/errors.ts'
 
-export type CommandError = OperationalError<{ code: 'commandFailed' }>
-
 /** PATH plus the sbin directories, because Debian installs `ip` and `nft` outside a non-root user's PATH. */
 export const SEARCH_PATH = `${process.env['PATH'] ?? ''}:/usr/sbin:/sbin`
 
-/** Runs a command and returns its stdout. Throws a `CommandError` with its stderr if it fails or is not installed. */
+/** Runs a command and returns its stdout. Throws an `OperationalError` with its stderr if it fails or is not installed. */
 export async function run(command: readonly string[], input = ''): Promise<string> {
   const [executable = '', ...args] = command
   const child = spawn(executable, args, { env: { ...process.env, PATH: SEARCH_PATH } })

@@ -16,7 +16,6 @@ import { readFileIfExists } from './read-file-if-exists.ts'
 import { run, SEARCH_PATH } from './run-command.ts'
 import { createRunDirectory, removeRunDirectory } from './run-directory.ts'
 
-export type SandboxError = OperationalError<{ code: 'toolMissing' | 'noNamespaces' }>
 
 /** Maps each required command to its Debian package. */
 const TOOLS = { ip: 'iproute2', nft: 'nftables', unshare: 'util-linux', setpriv: 'util-linux', mount: 'mount' }
@@ -57,8 +56,8 @@ export function reportExitCode(exitCode: number): void {
 }
 
 /**
- * Runs Node in a new sandbox and resolves to the exit code to use. `wrapper` is a command prefix for Node. Throws a
- * `SandboxError` if the sandbox cannot be created.
+ * Runs Node in a new sandbox and resolves to the exit code to use. `wrapper` is a command prefix for Node. Throws an
+ * `OperationalError` if the sandbox cannot be created.
  */
 export async function runInSandbox(nodeArgs: readonly string[], wrapper: readonly string[] = []): Promise<number> {
   checkTools()

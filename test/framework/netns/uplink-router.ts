@@ -24,7 +24,7 @@ import {
  */
 const ROUTER_FILES_DIR = '/run/routers'
 /** Address range that is reachable only through the routers. No host on the switch has an address in it. */
-export const BGP_POOL_CIDR = '198.51.100.0/24'
+const BGP_POOL_CIDR = '198.51.100.0/24'
 
 /** An FRR or BIRD router that forwards client traffic to the nodes. */
 export class UplinkRouter {

@@ -4,14 +4,9 @@
  * the components along the request path and names the responsible one in the error.
  */
 
-import {
-  diagnoseController,
-  diagnoseKubeProxy,
-  diagnoseRequestPath,
-  diagnoseResponder,
-} from './diagnose-failure.ts'
 import type { BackendResponse } from './backend-pods.ts'
 import { type DemoFixture, findNodeByMac } from './demo-fixture.ts'
+import { diagnoseController, diagnoseKubeProxy, diagnoseRequestPath, diagnoseResponder } from './diagnose-failure.ts'
 import { DEFAULT_TIMEOUT_MS, pollUntil } from './poll.ts'
 import { type Condition, readServiceEvents, readServiceStatus, type ServiceEvent } from './read-service-status.ts'
 

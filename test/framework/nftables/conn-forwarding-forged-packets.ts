@@ -5,10 +5,10 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { IpFamily } from '../../../src/net/ip.ts'
 import { encodeIpToBytes } from '../../../src/net/ip-bytes.ts'
+import { mustParseIp } from '../builders/must-parse-ip.ts'
 import { run } from '../netns/run-command.ts'
 import { getSandboxDirectory } from '../netns/sandbox.ts'
 import { buildNetnsCommand, PEER_TOOL, SERVICE_IPS, startOnHost } from './conn-forwarding-fixture.ts'
-import { mustParseIp } from '../builders/must-parse-ip.ts'
 
 export const TCP_FLAGS = { fin: 0x01, syn: 0x02, rst: 0x04, ack: 0x10 } as const
 

@@ -13,9 +13,9 @@ import type { Ip } from '../../../src/net/ip.ts'
 import { NftablesAgentClient } from '../../../src/nftables-agent/agent-client.ts'
 import type { AgentTable } from '../../../src/nftables-agent/agent-protocol.ts'
 import { encodeTrafficKey, toTrafficEntry } from '../../../src/nftables-agent/traffic-protocol.ts'
-import { buildAddressCommands, type NftablesAgentFixture, TIMEOUT_MS } from './conn-forwarding-fixture.ts'
-import { runIpBatch } from '../netns/ip-batch.ts'
 import { mustParseIp } from '../builders/must-parse-ip.ts'
+import { runIpBatch } from '../netns/ip-batch.ts'
+import { buildAddressCommands, type NftablesAgentFixture, TIMEOUT_MS } from './conn-forwarding-fixture.ts'
 
 export type FeatureSettings = Readonly<{
   tables: readonly AgentTable[]

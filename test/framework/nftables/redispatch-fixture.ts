@@ -14,10 +14,22 @@ import type { TestContext } from 'node:test'
 import { toRedispatchEntry } from '../../../src/features/retry/speaker/nftables-entries.ts'
 import { systemClock } from '../../../src/lib/clock.ts'
 import { NftablesAgentClient } from '../../../src/nftables-agent/agent-client.ts'
+import { mustParseIp } from '../builders/must-parse-ip.ts'
 import { eventually } from '../netns/poll.ts'
 import { run } from '../netns/run-command.ts'
-import { AGENT_BINARY, applyNftScript, buildForwardingNetwork, buildNetnsCommand, buildSanitizedAgent, listNftObjects, type NftablesAgentFixture, routeServicesToNode, SERVICE_IPS, stopForwardingFixture, TIMEOUT_MS } from './conn-forwarding-fixture.ts'
-import { mustParseIp } from '../builders/must-parse-ip.ts'
+import {
+  AGENT_BINARY,
+  applyNftScript,
+  buildForwardingNetwork,
+  buildNetnsCommand,
+  buildSanitizedAgent,
+  listNftObjects,
+  type NftablesAgentFixture,
+  routeServicesToNode,
+  SERVICE_IPS,
+  stopForwardingFixture,
+  TIMEOUT_MS,
+} from './conn-forwarding-fixture.ts'
 
 export const NODE = 'node-1'
 /** The Services' port for TCP and UDP. The Pods have another, so a copy works only if its port is restored. */

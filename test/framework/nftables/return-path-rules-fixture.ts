@@ -23,11 +23,19 @@ import { systemClock } from '../../../src/lib/clock.ts'
 import type { IpFamily } from '../../../src/net/ip.ts'
 import { NftablesAgentClient } from '../../../src/nftables-agent/agent-client.ts'
 import type { AgentTable } from '../../../src/nftables-agent/agent-protocol.ts'
-import { disableChecksumOffload } from '../netns/checksum-offload.ts'
-import { run } from '../netns/run-command.ts'
-import { applyNftScript, buildNetnsCommand, listNftObjects, NftablesAgentFixture, startOnHost, TIMEOUT_MS, waitForCondition } from './conn-forwarding-fixture.ts'
-import { runIpBatch } from '../netns/ip-batch.ts'
 import { mustParseIp } from '../builders/must-parse-ip.ts'
+import { disableChecksumOffload } from '../netns/checksum-offload.ts'
+import { runIpBatch } from '../netns/ip-batch.ts'
+import { run } from '../netns/run-command.ts'
+import {
+  applyNftScript,
+  buildNetnsCommand,
+  listNftObjects,
+  NftablesAgentFixture,
+  startOnHost,
+  TIMEOUT_MS,
+  waitForCondition,
+} from './conn-forwarding-fixture.ts'
 
 export const FAMILIES = ['ipv4', 'ipv6'] as const
 export const NODE = 'node-1'
@@ -276,7 +284,7 @@ export class ReturnPathAgent {
 }
 
 /** Sends `size` bytes on a connection and waits for their echo. */
-export async function assertEcho(socket: Socket, size = 1): Promise<void> {
+async function assertEcho(socket: Socket, size = 1): Promise<void> {
   const signal = AbortSignal.timeout(TIMEOUT_MS)
   socket.write(Buffer.alloc(size))
   for (let missing = size; missing > 0;) {

@@ -6,11 +6,11 @@
 import assert from 'node:assert/strict'
 import { parseDaemonSetExcludedNodes } from '../../../src/kube/frr-k8s.ts'
 import type { Manifest } from '../apiserver/api-client.ts'
+import { runKubectl } from '../apiserver/kubectl.ts'
 import { getNestedField } from '../apiserver/nested-field.ts'
 import { buildMetallbObject, buildService } from '../apiserver/object-builders.ts'
 import type { ClusterNode } from '../cluster/cluster-node.ts'
 import { E2E_TIMEOUT_MS, METALLB_NAMESPACE_ARGS } from '../cluster/e2e-fixture.ts'
-import { runKubectl } from '../apiserver/kubectl.ts'
 import { eventually } from '../netns/poll.ts'
 import {
   applyObjects,

@@ -12,26 +12,21 @@ import { dirname, join } from 'node:path'
 import { stringify } from 'yaml'
 import { quoteShellArgument } from '../../../src/lib/shell-argument.ts'
 import type { ApiServer } from '../apiserver/api-server.ts'
+import { runKubectl } from '../apiserver/kubectl.ts'
 import { getNestedField } from '../apiserver/nested-field.ts'
 import { buildE2eCluster, type E2eCluster } from '../cluster/e2e-cluster.ts'
 import { applyDemoManifest, applyYaml, E2E_TIMEOUT_MS, waitForReadyPods } from '../cluster/e2e-fixture.ts'
-import { runKubectl } from '../apiserver/kubectl.ts'
 import { mention } from '../mention.ts'
 import { addHosts } from '../netns/bridge-network.ts'
 import type { HostConfig, NetnsHost } from '../netns/netns-host.ts'
 import { pollUntil } from '../netns/poll.ts'
 import { run } from '../netns/run-command.ts'
 import { getSandboxDirectory } from '../netns/sandbox.ts'
-import {
-  countBursts,
-  type LostRequest,
-  TrafficGenerator,
-  type TrafficStats,
-} from '../netns/traffic-generator.ts'
+import { countBursts, type LostRequest, TrafficGenerator, type TrafficStats } from '../netns/traffic-generator.ts'
 import { BirdRouter } from '../routers/bird.ts'
 import { FrrRouter } from '../routers/frr.ts'
-import type { TestRouter } from '../routers/router.ts'
 import { RouteMonitor } from '../routers/route-monitor.ts'
+import type { TestRouter } from '../routers/router.ts'
 import { BIRD_ECMP_CONFIG, buildRouterHostPlan } from '../routers/router-hosts.ts'
 import { buildFrrImage, UPSTREAM_STUB_CHART } from './upstream-release-fixture.ts'
 

@@ -5,14 +5,20 @@ import type { TestContext } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { ensureHelmBinary } from '../../../tools/generate/render-chart.ts'
 import type { Manifest } from '../apiserver/api-client.ts'
-import { CHART_UNDER_TEST } from '../cluster/chart-under-test.ts'
-import { waitForClusterObject, waitForKubeProxy, waitForLoadBalancerIp, waitForRespondingNode, writeTempYaml } from '../cluster/e2e-fixture.ts'
 import { runKubectl } from '../apiserver/kubectl.ts'
+import { CHART_UNDER_TEST } from '../cluster/chart-under-test.ts'
+import {
+  waitForClusterObject,
+  waitForKubeProxy,
+  waitForLoadBalancerIp,
+  waitForRespondingNode,
+  writeTempYaml,
+} from '../cluster/e2e-fixture.ts'
 import { mention } from '../mention.ts'
 import { monotonicMs } from '../netns/arp-claim-log.ts'
+import { ArpProber } from '../netns/arp-prober.ts'
 import { StallMonitor } from '../netns/stall-monitor.ts'
 import { formatTrafficStats } from '../netns/traffic-generator.ts'
-import { ArpProber } from '../netns/arp-prober.ts'
 import {
   applyObjects,
   applyUpstreamSpeakerObjects,

@@ -14,7 +14,7 @@ const PEER_SCRIPT = join(import.meta.dirname, 'bfd-router-peer-process.ts')
 const TIMEOUT_MS = 10_000
 
 /** Raw UDP datagrams to send, bypassing the fast path. */
-export type RawDatagramSpec = Readonly<{
+type RawDatagramSpec = Readonly<{
   to: string
   port: number
   from: string

@@ -39,7 +39,7 @@ export type BfdRouterFixture = Readonly<{
 export const BFD_CONTROL_PORT = 3784
 export const NEAR_DISCRIMINATOR = 0x0102_0304
 export const FAR_DISCRIMINATOR = 0x0a0b_0c0d
-export const EMPTY_PACKET = new Uint8Array(0)
+const EMPTY_PACKET = new Uint8Array(0)
 export const IDLE_SESSION: BfdFastPathSession = {
   packet: EMPTY_PACKET,
   intervalUs: 0,

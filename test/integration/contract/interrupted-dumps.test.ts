@@ -14,12 +14,12 @@ import type { Link, LinkMonitor } from '../../../src/net/links.ts'
 import { NftablesAgentClient } from '../../../src/nftables-agent/agent-client.ts'
 import type { AgentTable } from '../../../src/nftables-agent/agent-protocol.ts'
 import { startLinkMonitor } from '../../../src/os/link-monitor.ts'
+import { mustParseIp } from '../../framework/builders/must-parse-ip.ts'
+import { runLocalIpBatch } from '../../framework/netns/ip-batch.ts'
 import { LoggedProcess } from '../../framework/netns/logged-process.ts'
 import { waitUntil } from '../../framework/netns/poll.ts'
 import { getSandboxDirectory } from '../../framework/netns/sandbox.ts'
 import { AGENT_BINARY } from '../../framework/nftables/conn-forwarding-fixture.ts'
-import { mustParseIp } from '../../framework/builders/must-parse-ip.ts'
-import { runLocalIpBatch } from '../../framework/netns/ip-batch.ts'
 
 const RTM_GETLINK = 18
 const RTM_GETADDR = 22
@@ -45,8 +45,7 @@ function addLan(t: TestContext): void {
 
   runLocalIpBatch(['link add lan index 2 type veth peer name far index 2000'])
   t.after(() => runLocalIpBatch(['link del lan']))
-  runLocalIpBatch([...leadingAddresses,
-`address add ${NODE_ADDRESS}/24 dev lan`])
+  runLocalIpBatch([...leadingAddresses, `address add ${NODE_ADDRESS}/24 dev lan`])
 }
 
 function startMonitor(t: TestContext): LinkMonitor {

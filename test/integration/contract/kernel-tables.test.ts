@@ -2,42 +2,42 @@
 /** Reads the routing table and the TCP connections of a real kernel. */
 import '../../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
-import { execFileSync, spawn } from 'node:child_process'
+import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { connect } from 'node:net'
 import { after, test } from 'node:test'
-import { type Ip, parseIp } from '../../../src/net/ip.ts'
 import { listAttachedNetworks } from '../../../src/net/links.ts'
 import { findOnLinkInterface } from '../../../src/net/on-link.ts'
 import { formatCidr } from '../../../src/net/prefix.ts'
 import { startLinkMonitor } from '../../../src/os/link-monitor.ts'
 import { listOtherProcessTcpConnections } from '../../../src/os/other-process-tcp-connections.ts'
-import { pollUntil } from '../../framework/netns/poll.ts'
 import { mustParseIp } from '../../framework/builders/must-parse-ip.ts'
 import { runLocalIpBatch } from '../../framework/netns/ip-batch.ts'
+import { pollUntil } from '../../framework/netns/poll.ts'
 
-
-runLocalIpBatch(['link set lo up',
-'link add lan type veth peer name far',
-'link set lan up',
-'link set far up',
-'link add vpn type veth peer name vpn-far',
-'link set vpn arp off up',
-'address add 10.0.0.11/32 dev lan',
-'address add 10.5.0.11/24 dev lan noprefixroute',
-'address add 2001:db8::11/128 dev lan nodad',
-'address add 10.9.0.11/32 dev vpn',
-'route add 10.0.0.0/24 dev lan',
-'route add 2001:db8::/64 dev lan',
-'route add 169.254.0.0/16 dev lan',
-'route add default via 10.0.0.1',
-'route add 10.0.0.7 via 10.0.0.1',
-'route add 10.1.0.1 via 10.1.0.1 dev lan onlink',
-'route add 10.2.0.0/24 via inet6 fe80::1 dev lan',
-'route add 10.8.0.0/24 dev vpn',
-'route add 10.244.0.5 dev far',
-'route add 10.3.0.0/24 dev lan table 100',
-'rule add from 10.5.0.11 table 100'])
+runLocalIpBatch([
+  'link set lo up',
+  'link add lan type veth peer name far',
+  'link set lan up',
+  'link set far up',
+  'link add vpn type veth peer name vpn-far',
+  'link set vpn arp off up',
+  'address add 10.0.0.11/32 dev lan',
+  'address add 10.5.0.11/24 dev lan noprefixroute',
+  'address add 2001:db8::11/128 dev lan nodad',
+  'address add 10.9.0.11/32 dev vpn',
+  'route add 10.0.0.0/24 dev lan',
+  'route add 2001:db8::/64 dev lan',
+  'route add 169.254.0.0/16 dev lan',
+  'route add default via 10.0.0.1',
+  'route add 10.0.0.7 via 10.0.0.1',
+  'route add 10.1.0.1 via 10.1.0.1 dev lan onlink',
+  'route add 10.2.0.0/24 via inet6 fe80::1 dev lan',
+  'route add 10.8.0.0/24 dev vpn',
+  'route add 10.244.0.5 dev far',
+  'route add 10.3.0.0/24 dev lan table 100',
+  'rule add from 10.5.0.11 table 100',
+])
 const links = startLinkMonitor()
 after(() => links.close())
 

@@ -108,7 +108,7 @@ export const buildServiceManifest = (name: string, spec: Readonly<Record<string,
   spec: { type: 'LoadBalancer', ...spec },
 })
 
-export const buildPoolManifest = (name: string, addresses: readonly string[]): Manifest => ({
+const buildPoolManifest = (name: string, addresses: readonly string[]): Manifest => ({
   apiVersion: 'metallb.io/v1beta1',
   kind: 'IPAddressPool',
   metadata: { name, namespace: 'metallb-system' },

@@ -20,8 +20,8 @@ import { createHttpServer, listen } from '../../../src/server/http-server.ts'
 import { createPublicMetricsHandler } from '../../../src/server/metrics-and-admin-handlers.ts'
 import { ReadinessChecks } from '../../../src/server/readiness.ts'
 import { buildPoolObject, NAMESPACE } from '../../framework/builders/model/kube-objects.ts'
-import { startHttpFlood } from '../../framework/fake/http-flood.ts'
 import { readNormalizedCpuMs } from '../../framework/cpu-budget.ts'
+import { startHttpFlood } from '../../framework/fake/http-flood.ts'
 
 /** A kubelet probe times out after 1 s, and the fleet controller renews its Lease every second. */
 const MAX_LATENCY_MS = 1000

@@ -4,9 +4,6 @@ import '../../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
 import { suite, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { pollUntil, SLOW_POLLING } from '../../framework/netns/poll.ts'
-import type { RouterKind, TestRouter } from '../../framework/routers/router.ts'
-import { withMainThreadSuspended } from '../netns/hang-thread.ts'
 import {
   buildBfdProfile,
   buildBfdTimers,
@@ -35,6 +32,9 @@ import {
   buildNode,
   buildServiceWithEndpoint,
 } from '../../framework/interop/bgp-manifest-builders.ts'
+import { pollUntil, SLOW_POLLING } from '../../framework/netns/poll.ts'
+import type { RouterKind, TestRouter } from '../../framework/routers/router.ts'
+import { withMainThreadSuspended } from '../netns/hang-thread.ts'
 
 const MULTIHOP = 'udp dport 4784'
 const DETECTION_TIMEOUT_MESSAGE = /no packet received for 600 ms/

@@ -4,9 +4,6 @@ import '../../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { suite, test } from 'node:test'
-import { mention } from '../../framework/mention.ts'
-import { pollUntil, SLOW_POLLING } from '../../framework/netns/poll.ts'
-import { getSandboxDirectory } from '../../framework/netns/sandbox.ts'
 import {
   buildBfdProfile,
   buildNodeNeighbor,
@@ -23,11 +20,13 @@ import {
   buildNode,
   buildServiceWithEndpoint,
 } from '../../framework/interop/bgp-manifest-builders.ts'
+import { mention } from '../../framework/mention.ts'
 import { runIpBatch } from '../../framework/netns/ip-batch.ts'
+import { pollUntil, SLOW_POLLING } from '../../framework/netns/poll.ts'
+import { getSandboxDirectory } from '../../framework/netns/sandbox.ts'
 
 const LAUNCHER = join(import.meta.dirname, '../../../bin/metallb')
 const fixture = await BgpFixture.build(['dhcp6', 'cloud', 'port'].flatMap((name) => [name, `${name}-r`]))
-
 
 /** Starts a router that expects single-hop BFD, and a speaker. */
 async function startPair(host: string, family: 'ipv4' | 'ipv6', spec: object = {}) {
@@ -59,8 +58,10 @@ async function startPair(host: string, family: 'ipv4' | 'ipv6', spec: object = {
 await suite('the choice between single-hop and multihop BFD for on-link peers', { concurrency: true }, () => {
   test('a /128 address with an on-link route gets single-hop BFD and a link-local next hop', async () => {
     const nodeAddress = fixture.ipv6('dhcp6')
-    await runIpBatch('dhcp6', [`address del ${nodeAddress}/64 dev eth0`,
-`address add ${nodeAddress}/128 dev eth0 nodad`])
+    await runIpBatch('dhcp6', [
+      `address del ${nodeAddress}/64 dev eth0`,
+      `address add ${nodeAddress}/128 dev eth0 nodad`,
+    ])
     await runIpBatch('dhcp6', ['route replace fd00::/64 dev eth0'])
     const { router, waitFor } = await startPair('dhcp6', 'ipv6')
     assert.equal((await waitFor(isBgpAndBfdUp)).bfd?.link, 'eth0')

@@ -8,10 +8,6 @@ import assert from 'node:assert/strict'
 import { suite, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { encodeControlPacket } from '../../../src/bfd/codec.ts'
-import { pollUntil, SLOW_POLLING } from '../../framework/netns/poll.ts'
-import { FrrRouter } from '../../framework/routers/frr.ts'
-import { formatBfdProfileName } from '../../framework/routers/frr-config.ts'
-import type { RouterBfdConfig, RouterKind, RouterNeighborConfig, TestRouter } from '../../framework/routers/router.ts'
 import {
   buildBfdProfile,
   buildBfdTimers,
@@ -42,6 +38,10 @@ import {
   buildServiceWithEndpoint,
   type Manifest,
 } from '../../framework/interop/bgp-manifest-builders.ts'
+import { pollUntil, SLOW_POLLING } from '../../framework/netns/poll.ts'
+import { FrrRouter } from '../../framework/routers/frr.ts'
+import { formatBfdProfileName } from '../../framework/routers/frr-config.ts'
+import type { RouterBfdConfig, RouterKind, RouterNeighborConfig, TestRouter } from '../../framework/routers/router.ts'
 
 type ProfileCase = Readonly<{ name: string; kind: RouterKind; profile: object; bfd?: RouterBfdConfig; ipv6?: boolean }>
 

@@ -5,9 +5,6 @@
  */
 import assert from 'node:assert/strict'
 import type { TestContext } from 'node:test'
-import { suspendProcess } from '../../framework/netns/network-namespace.ts'
-import { pollUntil, SLOW_POLLING } from '../../framework/netns/poll.ts'
-import type { RouterNeighborConfig, TestRouter } from '../../framework/routers/router.ts'
 import {
   buildBfdProfile,
   buildBfdTimers,
@@ -37,6 +34,9 @@ import {
   buildNode,
   buildServiceWithEndpoint,
 } from '../../framework/interop/bgp-manifest-builders.ts'
+import { suspendProcess } from '../../framework/netns/network-namespace.ts'
+import { pollUntil, SLOW_POLLING } from '../../framework/netns/poll.ts'
+import type { RouterNeighborConfig, TestRouter } from '../../framework/routers/router.ts'
 
 const INTERVAL_MS = 200
 /**

@@ -5,12 +5,13 @@
  */
 import assert from 'node:assert/strict'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { mention } from '../../framework/mention.ts'
-import { pollUntil, SLOW_POLLING } from '../../framework/netns/poll.ts'
-import { BirdRouter } from '../../framework/routers/bird.ts'
-import type { TestRouter } from '../../framework/routers/router.ts'
 import { NODE_ASN, ROUTER_ASN } from '../../framework/interop/bfd-config-builders.ts'
-import { fetchSpeakerPeer, readPeerLogEntries, type SpeakerPeerStatus, waitForSpeakerPeer } from '../../framework/interop/bfd-fixture.ts'
+import {
+  fetchSpeakerPeer,
+  readPeerLogEntries,
+  type SpeakerPeerStatus,
+  waitForSpeakerPeer,
+} from '../../framework/interop/bfd-fixture.ts'
 import type { BgpFixture } from '../../framework/interop/bgp-fixture.ts'
 import {
   buildAddressPool,
@@ -19,6 +20,10 @@ import {
   buildNode,
   buildServiceWithEndpoint,
 } from '../../framework/interop/bgp-manifest-builders.ts'
+import { mention } from '../../framework/mention.ts'
+import { pollUntil, SLOW_POLLING } from '../../framework/netns/poll.ts'
+import { BirdRouter } from '../../framework/routers/bird.ts'
+import type { TestRouter } from '../../framework/routers/router.ts'
 
 export const POD_NETWORK = '10.244.1.0/24'
 export const SERVICE_ROUTE = '198.51.100.1/32'

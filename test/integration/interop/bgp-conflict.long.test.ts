@@ -6,6 +6,7 @@ import { suite, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { NODE_ASN, ROUTER_ASN } from '../../framework/interop/bfd-config-builders.ts'
 import { readPeerLogEntries } from '../../framework/interop/bfd-fixture.ts'
+import { BgpFixture } from '../../framework/interop/bgp-fixture.ts'
 import {
   ATTEMPTS_MS,
   assertSpeakerYields,
@@ -21,7 +22,6 @@ import {
   startSpeaker,
   waitForRoute,
 } from './bgp-conflict-fixture.ts'
-import { BgpFixture } from '../../framework/interop/bgp-fixture.ts'
 
 const CASES: readonly (ConflictCase & { title: string })[] = [
   { title: 'the router has connected to BIRD over IPv6', family: 'ipv6', isDialledByRouter: true },

@@ -4,11 +4,6 @@
  * routers are behind that router. node-1 has two extra links, each to one more router.
  */
 
-import { formatEcmpHashSysctls } from '../../framework/netns/ecmp-hash.ts'
-import { pollUntil, SLOW_POLLING } from '../../framework/netns/poll.ts'
-import { run } from '../../framework/netns/run-command.ts'
-import { FrrRouter } from '../../framework/routers/frr.ts'
-import type { RouterNeighborConfig, TestRouter } from '../../framework/routers/router.ts'
 import { BgpFixture } from '../../framework/interop/bgp-fixture.ts'
 import {
   buildAddressPool,
@@ -18,10 +13,15 @@ import {
   buildServiceWithEndpoint,
   type Manifest,
 } from '../../framework/interop/bgp-manifest-builders.ts'
+import { formatEcmpHashSysctls } from '../../framework/netns/ecmp-hash.ts'
+import { pollUntil, SLOW_POLLING } from '../../framework/netns/poll.ts'
+import { run } from '../../framework/netns/run-command.ts'
+import { FrrRouter } from '../../framework/routers/frr.ts'
+import type { RouterNeighborConfig, TestRouter } from '../../framework/routers/router.ts'
 
 export const NODES = ['node-1', 'node-2', 'node-3'] as const
 export const SERVICE_ADDRESS = '198.51.100.1'
-export const SERVICE_PREFIX = `${SERVICE_ADDRESS}/32`
+const SERVICE_PREFIX = `${SERVICE_ADDRESS}/32`
 /** AS numbers of the nodes and of all routers. */
 export const [NODE_ASN, ROUTER_ASN] = [64_500, 64_501]
 /**

@@ -10,11 +10,11 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { parseIp } from '../../../src/net/ip.ts'
 import { encodeIpToBytes } from '../../../src/net/ip-bytes.ts'
 import { encodeHex } from '../../../src/net/mac-and-hex.ts'
+import { fetchSpeakerPeers, readPeerLogEntries } from '../../framework/interop/bfd-fixture.ts'
 import type { BackendResponse } from '../../framework/netns/backend-pods.ts'
 import { EthernetTap } from '../../framework/netns/network-namespace.ts'
 import { pollUntil, SLOW_POLLING } from '../../framework/netns/poll.ts'
 import { buildIcmpv6Frame } from '../contract/router-discovery-fixture.ts'
-import { fetchSpeakerPeers, readPeerLogEntries } from '../../framework/interop/bfd-fixture.ts'
 import {
   buildForwardingManifests,
   buildForwardingTopology,

@@ -3,9 +3,6 @@
 import '../../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { eventually } from '../../framework/netns/poll.ts'
-import { formatBirdProtocolName } from '../../framework/routers/bird-config.ts'
-import type { TestRouter } from '../../framework/routers/router.ts'
 import { BgpFixture } from '../../framework/interop/bgp-fixture.ts'
 import {
   buildAddressPool,
@@ -14,6 +11,9 @@ import {
   buildNode,
   buildServiceWithEndpoint,
 } from '../../framework/interop/bgp-manifest-builders.ts'
+import { eventually } from '../../framework/netns/poll.ts'
+import { formatBirdProtocolName } from '../../framework/routers/bird-config.ts'
+import type { TestRouter } from '../../framework/routers/router.ts'
 
 const [NODE_ASN, ROUTER_ASN] = [64_500, 64_501]
 const NODES = ['node-a', 'node-b']

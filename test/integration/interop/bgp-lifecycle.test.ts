@@ -6,10 +6,10 @@
 import '../../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
 import { suite, test } from 'node:test'
-import { pollUntil, SLOW_POLLING } from '../../framework/netns/poll.ts'
-import type { ReceivedRoute, RouterKind } from '../../framework/routers/router.ts'
 import { BgpFixture } from '../../framework/interop/bgp-fixture.ts'
 import { buildServiceWithEndpoint } from '../../framework/interop/bgp-manifest-builders.ts'
+import { pollUntil, SLOW_POLLING } from '../../framework/netns/poll.ts'
+import type { ReceivedRoute, RouterKind } from '../../framework/routers/router.ts'
 import { BgpSessionFixture, getSessionHostNames, ROUTER_ASN } from './bgp-session-fixture.ts'
 
 const KINDS: readonly RouterKind[] = ['frr', 'bird', 'gobgp', 'exabgp']

@@ -4,11 +4,18 @@ import '../../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { suite, test } from 'node:test'
+import { BgpFixture } from '../../framework/interop/bgp-fixture.ts'
+import {
+  buildAddressPool,
+  buildBgpAdvertisement,
+  buildBgpPeerManifest,
+  buildNode,
+  buildServiceWithEndpoint,
+} from '../../framework/interop/bgp-manifest-builders.ts'
 import { pollUntil, SLOW_POLLING } from '../../framework/netns/poll.ts'
 import { run } from '../../framework/netns/run-command.ts'
 import { getSandboxDirectory } from '../../framework/netns/sandbox.ts'
 import type { RouterSessionState } from '../../framework/routers/router.ts'
-import { BgpFixture } from '../../framework/interop/bgp-fixture.ts'
 import {
   type ExpectedSessionResult,
   GRACEFUL_RESTART_OPEN_HEX,
@@ -20,13 +27,6 @@ import {
   VALID_OPEN_HEX,
 } from './bgp-malformed-messages.ts'
 import type { MalformedPeerOutcome, MalformedPeerScript } from './bgp-malformed-peer-process.ts'
-import {
-  buildAddressPool,
-  buildBgpAdvertisement,
-  buildBgpPeerManifest,
-  buildNode,
-  buildServiceWithEndpoint,
-} from '../../framework/interop/bgp-manifest-builders.ts'
 
 const LAUNCHER = join(import.meta.dirname, '../../../bin/metallb')
 const FIRST_PORT = 2000

@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Fixture with one dual-stack BGP session between a speaker and a third-party router. */
-import type { LoggedProcess } from '../../framework/netns/logged-process.ts'
-import { pollUntil, SLOW_POLLING } from '../../framework/netns/poll.ts'
-import type { ReceivedRoute, RouterKind, RouterSessionState, TestRouter } from '../../framework/routers/router.ts'
+
 import type { BgpFixture } from '../../framework/interop/bgp-fixture.ts'
 import {
   buildAddressPool,
@@ -11,6 +9,9 @@ import {
   buildNode,
   buildServiceWithEndpoint,
 } from '../../framework/interop/bgp-manifest-builders.ts'
+import type { LoggedProcess } from '../../framework/netns/logged-process.ts'
+import { pollUntil, SLOW_POLLING } from '../../framework/netns/poll.ts'
+import type { ReceivedRoute, RouterKind, RouterSessionState, TestRouter } from '../../framework/routers/router.ts'
 
 /** Short, yet long enough for a loaded machine. */
 const HOLD_TIME_S = 6
@@ -20,7 +21,8 @@ const TIMEOUT_MS = 30_000
 const DRAIN_TIME_S = 5
 const EXCLUDE_LABEL = 'node.kubernetes.io/exclude-from-external-load-balancers'
 /** AS numbers of the node and of the router. */
-export const [NODE_ASN, ROUTER_ASN] = [64_500, 64_501]
+const NODE_ASN = 64_500
+export const ROUTER_ASN = 64_501
 
 /** Returns the names of the router's host and the speaker's host for a session fixture. */
 export function getSessionHostNames(name: string): [string, string] {

@@ -2,8 +2,6 @@
 /** Tests BGP sessions and advertised routes between the speaker and any kind of router. */
 import assert from 'node:assert/strict'
 import { suite, test } from 'node:test'
-import { pollUntil, SLOW_POLLING } from '../../framework/netns/poll.ts'
-import type { ReceivedRoute, RouterKind, TestRouter } from '../../framework/routers/router.ts'
 import { BgpFixture } from '../../framework/interop/bgp-fixture.ts'
 import {
   buildAddressPool,
@@ -13,6 +11,8 @@ import {
   buildPasswordSecret,
   buildServiceWithEndpoint,
 } from '../../framework/interop/bgp-manifest-builders.ts'
+import { pollUntil, SLOW_POLLING } from '../../framework/netns/poll.ts'
+import type { ReceivedRoute, RouterKind, TestRouter } from '../../framework/routers/router.ts'
 import {
   BGP_SESSION_CASES,
   type BgpSessionCase,

@@ -8,11 +8,11 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { asRecord, getNestedString } from '../../../src/lib/unstructured.ts'
-import { RouteMonitor } from '../../framework/routers/route-monitor.ts'
 import { replaceOrFail } from '../../framework/builders/replace-or-fail.ts'
+import { buildServiceWithEndpoint } from '../../framework/interop/bgp-manifest-builders.ts'
 import { eventually } from '../../framework/netns/poll.ts'
 import { supportsRestartInListenRange } from '../../framework/routers/frr.ts'
-import { buildServiceWithEndpoint } from '../../framework/interop/bgp-manifest-builders.ts'
+import { RouteMonitor } from '../../framework/routers/route-monitor.ts'
 import {
   buildPerNodeConfigs,
   fetchPeers,

@@ -8,13 +8,14 @@ import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
+import { buildBgpPeerManifest } from '../../framework/interop/bgp-manifest-builders.ts'
 import { mention } from '../../framework/mention.ts'
 import type { FailoverFixture } from '../../framework/netns/failover-fixture.ts'
 import { generateServiceAddresses } from '../../framework/netns/failover-manifests.ts'
+import { runIpBatch } from '../../framework/netns/ip-batch.ts'
 import type { LoggedProcess } from '../../framework/netns/logged-process.ts'
 import { createFailoverFixture } from '../netns/failover-setup.ts'
 import { createL2ProbeFixture, listProbeWarnings } from '../netns/l2-probe-fixture.ts'
-import { buildBgpPeerManifest } from '../../framework/interop/bgp-manifest-builders.ts'
 import {
   probeFrom,
   startDhcpcd,
@@ -23,7 +24,6 @@ import {
   TIMEOUT_MS,
   waitForIp,
 } from './network-daemons-fixture.ts'
-import { runIpBatch } from '../../framework/netns/ip-batch.ts'
 
 const ROUNDS = Number(process.env['METALLB_PROBE_ROUNDS'] ?? 2)
 /** Only the first node runs a speaker. The others are Nodes too, so the speaker probes them when it starts alone. */
@@ -53,7 +53,6 @@ const PACKETS = {
 }
 
 const listTransitions = (log: string) => log.match(/Entering \w+ STATE/g)
-
 
 /** Captures what the node sends, apart from VRRP itself. */
 async function startCapture(fixture: FailoverFixture): Promise<LoggedProcess> {

@@ -5,10 +5,6 @@ import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { pollUntil, SLOW_POLLING } from '../../framework/netns/poll.ts'
-import { run } from '../../framework/netns/run-command.ts'
-import { getSandboxDirectory } from '../../framework/netns/sandbox.ts'
-import type { TestRouter } from '../../framework/routers/router.ts'
 import { BgpFixture } from '../../framework/interop/bgp-fixture.ts'
 import {
   buildAddressPool,
@@ -17,6 +13,10 @@ import {
   buildNode,
   buildServiceWithEndpoint,
 } from '../../framework/interop/bgp-manifest-builders.ts'
+import { pollUntil, SLOW_POLLING } from '../../framework/netns/poll.ts'
+import { run } from '../../framework/netns/run-command.ts'
+import { getSandboxDirectory } from '../../framework/netns/sandbox.ts'
+import type { TestRouter } from '../../framework/routers/router.ts'
 import {
   EMULATED_ROUTERS,
   FIRST_PORT,

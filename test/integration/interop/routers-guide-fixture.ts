@@ -9,12 +9,6 @@ import { join } from 'node:path'
 import { parseAllDocuments } from 'yaml'
 import { asRecord, getNestedString } from '../../../src/lib/unstructured.ts'
 import { replaceOrFail } from '../../framework/builders/replace-or-fail.ts'
-import type { LoggedProcess } from '../../framework/netns/logged-process.ts'
-import { pollUntil, SLOW_POLLING } from '../../framework/netns/poll.ts'
-import { run } from '../../framework/netns/run-command.ts'
-import { getSandboxDirectory } from '../../framework/netns/sandbox.ts'
-import { BirdRouter } from '../../framework/routers/bird.ts'
-import { FrrRouter } from '../../framework/routers/frr.ts'
 import { BgpFixture } from '../../framework/interop/bgp-fixture.ts'
 import {
   buildBgpAdvertisement,
@@ -23,6 +17,12 @@ import {
   buildServiceWithEndpoint,
   type Manifest,
 } from '../../framework/interop/bgp-manifest-builders.ts'
+import type { LoggedProcess } from '../../framework/netns/logged-process.ts'
+import { pollUntil, SLOW_POLLING } from '../../framework/netns/poll.ts'
+import { run } from '../../framework/netns/run-command.ts'
+import { getSandboxDirectory } from '../../framework/netns/sandbox.ts'
+import { BirdRouter } from '../../framework/routers/bird.ts'
+import { FrrRouter } from '../../framework/routers/frr.ts'
 
 const ROOT = join(import.meta.dirname, '../../..')
 export const NODES = ['node-1', 'node-2'] as const

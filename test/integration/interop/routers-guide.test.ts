@@ -4,9 +4,9 @@ import '../../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { replaceOrFail } from '../../framework/builders/replace-or-fail.ts'
+import { buildServiceWithEndpoint } from '../../framework/interop/bgp-manifest-builders.ts'
 import { pollUntil, SLOW_POLLING } from '../../framework/netns/poll.ts'
 import { run } from '../../framework/netns/run-command.ts'
-import { buildServiceWithEndpoint } from '../../framework/interop/bgp-manifest-builders.ts'
 import {
   fetchPeers,
   fixture,

@@ -7,9 +7,6 @@ import '../../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { eventually, pollUntil, SLOW_POLLING } from '../../framework/netns/poll.ts'
-import { getSandboxDirectory } from '../../framework/netns/sandbox.ts'
-import { FrrRouter } from '../../framework/routers/frr.ts'
 import { isBgpAndBfdUp, waitForSpeakerPeer } from '../../framework/interop/bfd-fixture.ts'
 import { BgpFixture } from '../../framework/interop/bgp-fixture.ts'
 import {
@@ -19,6 +16,9 @@ import {
   buildNode,
   buildServiceWithEndpoint,
 } from '../../framework/interop/bgp-manifest-builders.ts'
+import { eventually, pollUntil, SLOW_POLLING } from '../../framework/netns/poll.ts'
+import { getSandboxDirectory } from '../../framework/netns/sandbox.ts'
+import { FrrRouter } from '../../framework/routers/frr.ts'
 
 /** The working session is iBGP, so its routes have a local preference. The eBGP peer's address is unreachable. */
 const [ASN, ANOTHER_ASN] = [64_500, 64_501]

@@ -5,9 +5,9 @@ import assert from 'node:assert/strict'
 import { cpSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
+import { BgpFixture } from '../../framework/interop/bgp-fixture.ts'
 import { pollUntil, SLOW_POLLING } from '../../framework/netns/poll.ts'
 import type { RouterNeighborConfig, TestRouter } from '../../framework/routers/router.ts'
-import { BgpFixture } from '../../framework/interop/bgp-fixture.ts'
 
 const ROOT = join(import.meta.dirname, '../../..')
 const [NODE_ASN, ROUTER_ASN] = [64_500, 64_501]

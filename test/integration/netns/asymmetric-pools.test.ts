@@ -2,7 +2,6 @@
 /** Runs the node checks on a node with the default route on eth0, a second network on eth1 and no address on eth2. */
 import '../../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
-import { execFileSync } from 'node:child_process'
 import { test } from 'node:test'
 import { ASYMMETRY_CODES } from '../../../src/features/return-path/codes.ts'
 import { GATEWAY_PATCH_PATTERN } from '../../../src/features/return-path/gateway-patch.ts'
@@ -20,12 +19,13 @@ import {
   loadTestConfig,
   NAMESPACE,
 } from '../../framework/builders/model/kube-objects.ts'
-import { pollUntil } from '../../framework/netns/poll.ts'
 import { runLocalIpBatch } from '../../framework/netns/ip-batch.ts'
-
+import { pollUntil } from '../../framework/netns/poll.ts'
 
 const NAMES = ['eth0', 'eth1', 'eth2']
-runLocalIpBatch(NAMES.flatMap((name) => [`link add ${name} type veth peer name far-${name}`, `link set far-${name} up`]))
+runLocalIpBatch(
+  NAMES.flatMap((name) => [`link add ${name} type veth peer name far-${name}`, `link set far-${name} up`]),
+)
 runLocalIpBatch(NAMES.map((name) => `link set ${name} up`))
 runLocalIpBatch(['link set lo up', 'address add 10.0.0.11/24 dev eth0', 'address add 10.1.0.11/24 dev eth1'])
 runLocalIpBatch(['address add fd00::11/64 dev eth0 nodad', 'address add fd01::11/64 dev eth1 nodad'], '-6')

@@ -7,9 +7,9 @@ import '../../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { monotonicMs } from '../../framework/netns/arp-claim-log.ts'
+import type { ArpProber } from '../../framework/netns/arp-prober.ts'
 import { FAST_DETECTOR_FLAG, type FailoverFixture } from '../../framework/netns/failover-fixture.ts'
 import { sleep } from '../../framework/netns/network-namespace.ts'
-import type { ArpProber } from '../../framework/netns/arp-prober.ts'
 import { createFailoverFixture, createSecretDirectory, startArpProber } from './failover-setup.ts'
 import {
   type CapturedDatagram,

@@ -6,11 +6,11 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { ResourceCgroup } from '../../framework/apiserver/cgroup-limits.ts'
+import { normalizeCpuMs } from '../../framework/cpu-budget.ts'
 import { monotonicMs } from '../../framework/netns/arp-claim-log.ts'
 import type { FailoverFixture } from '../../framework/netns/failover-fixture.ts'
 import { generateServiceAddresses } from '../../framework/netns/failover-manifests.ts'
 import { sleep } from '../../framework/netns/network-namespace.ts'
-import { normalizeCpuMs } from '../../framework/cpu-budget.ts'
 import { assertSoleOwner, createFailoverFixture, createSecretDirectory, startArpProber } from './failover-setup.ts'
 
 /** A typical memory limit for a speaker Pod. CPU is not the constraint under test. */

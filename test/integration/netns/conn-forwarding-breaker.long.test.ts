@@ -18,7 +18,11 @@ import {
   stopForwardingFixture,
   waitForCondition,
 } from '../../framework/nftables/conn-forwarding-fixture.ts'
-import { buildStraySegments, type ForgedTcpSegment, startFlood } from '../../framework/nftables/conn-forwarding-forged-packets.ts'
+import {
+  buildStraySegments,
+  type ForgedTcpSegment,
+  startFlood,
+} from '../../framework/nftables/conn-forwarding-forged-packets.ts'
 
 /** The first, next and owner target of each node, from node-1 on. 0 means none, and further nodes forward nothing. */
 type Topology = readonly (readonly number[])[]

@@ -4,7 +4,6 @@ import '../../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
 import { after, test } from 'node:test'
 import { run } from '../../framework/netns/run-command.ts'
-import { buildCalicoRules } from './cni-iptables-rules.ts'
 import {
   buildForwardingNetwork,
   buildNetnsCommand,
@@ -16,6 +15,7 @@ import {
   stopForwardingFixture,
   waitForCondition,
 } from '../../framework/nftables/conn-forwarding-fixture.ts'
+import { buildCalicoRules } from './cni-iptables-rules.ts'
 
 const agents = await buildForwardingNetwork()
 after(stopForwardingFixture)

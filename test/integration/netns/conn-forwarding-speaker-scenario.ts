@@ -10,10 +10,23 @@ import { join } from 'node:path'
 import type { TestContext } from 'node:test'
 import { buildCoreObject, buildL2Advertisement, buildPoolObject } from '../../framework/builders/model/kube-objects.ts'
 import { disableChecksumOffload } from '../../framework/netns/checksum-offload.ts'
+import { runIpBatch } from '../../framework/netns/ip-batch.ts'
 import { run } from '../../framework/netns/run-command.ts'
 import { getSandboxDirectory } from '../../framework/netns/sandbox.ts'
-import { applyNftScript, buildAddressCommands, buildForwardingNetwork, buildNetnsCommand, countBrokenConnections, destroySockets, listNftObjects, SERVICE_IPS, startOnHost, stopForwardingFixture, TIMEOUT_MS, waitForCondition } from '../../framework/nftables/conn-forwarding-fixture.ts'
-import { runIpBatch } from '../../framework/netns/ip-batch.ts'
+import {
+  applyNftScript,
+  buildAddressCommands,
+  buildForwardingNetwork,
+  buildNetnsCommand,
+  countBrokenConnections,
+  destroySockets,
+  listNftObjects,
+  SERVICE_IPS,
+  startOnHost,
+  stopForwardingFixture,
+  TIMEOUT_MS,
+  waitForCondition,
+} from '../../framework/nftables/conn-forwarding-fixture.ts'
 import {
   addTraffic,
   assertCountersMatchCapture,

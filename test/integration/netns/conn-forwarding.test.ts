@@ -11,10 +11,26 @@ import { connect } from 'node:net'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { run } from '../../framework/netns/run-command.ts'
-import { applyNftScript, buildForwardingList, buildForwardingNetwork, buildKubeProxyRules, buildNetnsCommand, countBrokenConnections, destroySockets, listNftObjects, openConnectionsViaNode, RESTORE_WARNING, routeServicesToNode, SERVICE_IPS, stopForwardingFixture, TIMEOUT_MS, waitForCondition } from '../../framework/nftables/conn-forwarding-fixture.ts'
-import { runIpBatch } from '../../framework/netns/ip-batch.ts'
 import { mustParseIp } from '../../framework/builders/must-parse-ip.ts'
+import { runIpBatch } from '../../framework/netns/ip-batch.ts'
+import { run } from '../../framework/netns/run-command.ts'
+import {
+  applyNftScript,
+  buildForwardingList,
+  buildForwardingNetwork,
+  buildKubeProxyRules,
+  buildNetnsCommand,
+  countBrokenConnections,
+  destroySockets,
+  listNftObjects,
+  openConnectionsViaNode,
+  RESTORE_WARNING,
+  routeServicesToNode,
+  SERVICE_IPS,
+  stopForwardingFixture,
+  TIMEOUT_MS,
+  waitForCondition,
+} from '../../framework/nftables/conn-forwarding-fixture.ts'
 import { buildStraySegments, sendRawPackets } from '../../framework/nftables/conn-forwarding-forged-packets.ts'
 
 const agents = await buildForwardingNetwork(process.env['METALLB_LINK_KINDS']?.split(','))

@@ -9,9 +9,9 @@ import { CONTROL_PLANE_PORTS } from '../../../src/model/node/control-plane.ts'
 import { NftablesAgentClient } from '../../../src/nftables-agent/agent-client.ts'
 import { DETECTOR_GRACE_MS } from '../../../src/speaker/membership/config.ts'
 import { mention } from '../../framework/mention.ts'
+import { FAMILIES, type Host, Subnet, startPair, TABLE } from '../../framework/netns/control-plane-fixture.ts'
 import { sleep } from '../../framework/netns/network-namespace.ts'
 import { AGENT_BINARY } from '../../framework/nftables/conn-forwarding-fixture.ts'
-import { FAMILIES, type Host, Subnet, startPair, TABLE } from '../../framework/netns/control-plane-fixture.ts'
 
 const BROKEN_MODES = ['garbage', 'slowHeaders', 'endlessBody', 'upgrade', 'informational'] as const
 

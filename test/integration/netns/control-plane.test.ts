@@ -3,9 +3,9 @@
 import '../../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
 import { suite, test } from 'node:test'
+import { FAMILIES, Subnet } from '../../framework/netns/control-plane-fixture.ts'
 import { AGENT_BINARY } from '../../framework/nftables/conn-forwarding-fixture.ts'
 import { defineDataPathTests } from './control-plane-data-path-suite.ts'
-import { FAMILIES, Subnet } from '../../framework/netns/control-plane-fixture.ts'
 
 suite('the control-plane speaker', { concurrency: true }, () => {
   defineDataPathTests(AGENT_BINARY)

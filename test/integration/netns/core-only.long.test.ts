@@ -5,8 +5,6 @@ import assert from 'node:assert/strict'
 import { cpSync, globSync, mkdtempSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { pollUntil, SLOW_POLLING } from '../../framework/netns/poll.ts'
-import { run } from '../../framework/netns/run-command.ts'
 import { BgpFixture } from '../../framework/interop/bgp-fixture.ts'
 import {
   buildBgpAdvertisement,
@@ -14,6 +12,8 @@ import {
   buildNode,
   buildServiceWithEndpoint,
 } from '../../framework/interop/bgp-manifest-builders.ts'
+import { pollUntil, SLOW_POLLING } from '../../framework/netns/poll.ts'
+import { run } from '../../framework/netns/run-command.ts'
 
 const ROOT = join(import.meta.dirname, '../../..')
 const ADDRESS = '192.168.1.240'

@@ -9,12 +9,11 @@ import { after, test } from 'node:test'
 import { SynSender } from '../../../src/daemon/tcp-probe/syn-sender.ts'
 import { systemClock } from '../../../src/lib/clock.ts'
 import { createLog } from '../../../src/lib/log.ts'
-import { parseIp } from '../../../src/net/ip.ts'
 import { reserveSourcePort } from '../../../src/os/source-port-reservation.ts'
+import { mustParseIp } from '../../framework/builders/must-parse-ip.ts'
 import { buildService } from '../../framework/builders/plan/cluster-state-fixture.ts'
 import { mention } from '../../framework/mention.ts'
 import { buildDataPathNetwork, createProberForServices, NODE_MAC, runIn } from './data-path-fixture.ts'
-import { mustParseIp } from '../../framework/builders/must-parse-ip.ts'
 
 const FAMILIES = [
   { family: 'IPv4', source: '192.168.1.2', address: '198.18.0.1' },

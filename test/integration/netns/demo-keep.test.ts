@@ -4,9 +4,9 @@ import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { DEMO_STEPS, ROOTLESS_DEMO_STEPS } from '../../../demo/scenario.ts'
+import { DemoProcess, parseStepResults } from '../../framework/netns/demo-process.ts'
 import { run } from '../../framework/netns/run-command.ts'
 import { getRunId } from '../../framework/netns/run-directory.ts'
-import { DemoProcess, parseStepResults } from '../../framework/netns/demo-process.ts'
 
 const ENTER_SCRIPT = join(import.meta.dirname, '../../framework/netns/enter')
 const STEPS = process.getuid?.() === 0 ? DEMO_STEPS : ROOTLESS_DEMO_STEPS

@@ -7,8 +7,13 @@ import assert from 'node:assert/strict'
 import { existsSync } from 'node:fs'
 import { test } from 'node:test'
 import { ROOTLESS_DEMO_STEPS } from '../../../demo/scenario.ts'
+import {
+  type DemoLaunchOptions,
+  DemoProcess,
+  parseStepResults,
+  waitForCondition,
+} from '../../framework/netns/demo-process.ts'
 import { DROP_CAPABILITIES } from '../../framework/netns/sandbox.ts'
-import { type DemoLaunchOptions, DemoProcess, parseStepResults, waitForCondition } from '../../framework/netns/demo-process.ts'
 
 /**
  * Returns a command prefix that stands in for a machine without unprivileged user namespaces. Its AppArmor sysctl has

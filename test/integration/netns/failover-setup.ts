@@ -5,13 +5,13 @@ import { mkdtempSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach } from 'node:test'
 import { monotonicMs } from '../../framework/netns/arp-claim-log.ts'
+import { ArpProber } from '../../framework/netns/arp-prober.ts'
 import {
   FailoverFixture,
   type FailoverFixtureOptions,
   type SpeakerLaunchOptions,
 } from '../../framework/netns/failover-fixture.ts'
 import { getSandboxDirectory } from '../../framework/netns/sandbox.ts'
-import { ArpProber } from '../../framework/netns/arp-prober.ts'
 
 const cleanUps: (() => Promise<void>)[] = []
 afterEach(async () => {

@@ -5,9 +5,9 @@ import assert from 'node:assert/strict'
 import { before, suite, test } from 'node:test'
 import { mention } from '../../framework/mention.ts'
 import { monotonicMs } from '../../framework/netns/arp-claim-log.ts'
+import type { ArpProber } from '../../framework/netns/arp-prober.ts'
 import { getSandboxDirectory } from '../../framework/netns/sandbox.ts'
 import { waitForServiceAddress } from '../../framework/netns/wait-for-service.ts'
-import type { ArpProber } from '../../framework/netns/arp-prober.ts'
 import { HealthCheckFixture } from './health-fixture.ts'
 
 const directory = getSandboxDirectory()

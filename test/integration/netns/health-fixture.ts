@@ -8,12 +8,12 @@ import { readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { rankL2Candidates } from '../../../src/plan/l2-election.ts'
 import { mention } from '../../framework/mention.ts'
+import { ArpProber } from '../../framework/netns/arp-prober.ts'
 import { BASICS_EXAMPLE_DIR, buildDemoFixture, type DemoFixture } from '../../framework/netns/demo-fixture.ts'
 import { LoggedProcess } from '../../framework/netns/logged-process.ts'
 import { applyManifestFile } from '../../framework/netns/manifest-directory.ts'
 import type { NetnsHost } from '../../framework/netns/netns-host.ts'
 import { readFileIfExists } from '../../framework/netns/read-file-if-exists.ts'
-import { ArpProber } from '../../framework/netns/arp-prober.ts'
 
 const ROOT = join(import.meta.dirname, '../../..')
 const EXAMPLE_SERVICE = join(ROOT, 'examples/basics-health/service.yaml')

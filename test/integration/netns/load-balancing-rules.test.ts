@@ -14,10 +14,26 @@ import { toBucketTargets } from '../../../src/features/forwarding/speaker/balanc
 import type { IpFamily } from '../../../src/net/ip.ts'
 import { parseCidr } from '../../../src/net/prefix.ts'
 import type { ForwardingEntry } from '../../../src/nftables-agent/agent-protocol.ts'
-import { run } from '../../framework/netns/run-command.ts'
-import { createSeededRandom } from '../../framework/seeded-random.ts'
-import { applyNftScript, buildForwardingList, buildForwardingNetwork, buildNetnsCommand, countBrokenConnections, destroySockets, getNodeAddress, listNftObjects, NODES, RESTORE_WARNING, routeServicesToNode, SERVICE_IPS, startOnHost, stopForwardingFixture, TIMEOUT_MS, waitForCondition } from '../../framework/nftables/conn-forwarding-fixture.ts'
 import { runIpBatch } from '../../framework/netns/ip-batch.ts'
+import { run } from '../../framework/netns/run-command.ts'
+import {
+  applyNftScript,
+  buildForwardingList,
+  buildForwardingNetwork,
+  buildNetnsCommand,
+  countBrokenConnections,
+  destroySockets,
+  getNodeAddress,
+  listNftObjects,
+  NODES,
+  RESTORE_WARNING,
+  routeServicesToNode,
+  SERVICE_IPS,
+  startOnHost,
+  stopForwardingFixture,
+  TIMEOUT_MS,
+  waitForCondition,
+} from '../../framework/nftables/conn-forwarding-fixture.ts'
 import {
   buildSegment,
   buildStraySegments,
@@ -25,6 +41,7 @@ import {
   startFlood,
   TCP_FLAGS,
 } from '../../framework/nftables/conn-forwarding-forged-packets.ts'
+import { createSeededRandom } from '../../framework/seeded-random.ts'
 
 const UDP_PORT = 443
 const CLIENT_IPS = ['198.51.100.7', 'fd01::7']

@@ -6,7 +6,7 @@
  */
 
 export const VERSIONS = ['released', 'current'] as const
-export type Version = (typeof VERSIONS)[number]
+type Version = (typeof VERSIONS)[number]
 
 /** The nodes, each with the version that its speaker runs in the middle of the rollout. */
 export const NODES = VERSIONS.flatMap((version) => [1, 2].map((number) => ({ version, number }))).map(

@@ -7,10 +7,6 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { FLEET_ADDRESS_ANNOTATION, FLEET_ROUTE_RANK_ANNOTATION } from '../../../src/model/fleet/fleet-annotations.ts'
-import type { LoggedProcess } from '../../framework/netns/logged-process.ts'
-import { pollUntil, SLOW_POLLING } from '../../framework/netns/poll.ts'
-import { run } from '../../framework/netns/run-command.ts'
-import type { ReceivedRoute, TestRouter } from '../../framework/routers/router.ts'
 import { buildBfdProfile, buildBfdTimers, buildRouterBfdConfig } from '../../framework/interop/bfd-config-builders.ts'
 import { setHostLinkState, waitForStableBfd } from '../../framework/interop/bfd-fixture.ts'
 import { BgpFixture } from '../../framework/interop/bgp-fixture.ts'
@@ -21,6 +17,10 @@ import {
   buildNode,
   buildServiceWithEndpoint,
 } from '../../framework/interop/bgp-manifest-builders.ts'
+import type { LoggedProcess } from '../../framework/netns/logged-process.ts'
+import { pollUntil, SLOW_POLLING } from '../../framework/netns/poll.ts'
+import { run } from '../../framework/netns/run-command.ts'
+import type { ReceivedRoute, TestRouter } from '../../framework/routers/router.ts'
 
 const ADDRESS = '198.51.100.1'
 const INTERVAL_MS = 200

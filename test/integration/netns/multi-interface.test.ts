@@ -9,9 +9,9 @@ import { DETECTOR_GRACE_MS } from '../../../src/speaker/membership/config.ts'
 import { monotonicMs } from '../../framework/netns/arp-claim-log.ts'
 import { PARTITION_SWITCH } from '../../framework/netns/bridge-network.ts'
 import type { FailoverFixture } from '../../framework/netns/failover-fixture.ts'
+import { runIpBatch } from '../../framework/netns/ip-batch.ts'
 import { run } from '../../framework/netns/run-command.ts'
 import { createFailoverFixture, measureLongestReplyGapMs, startArpProber } from './failover-setup.ts'
-import { runIpBatch } from '../../framework/netns/ip-batch.ts'
 
 const NODES = ['node-1', 'node-2'] as const
 const [FIRST, SECOND] = NODES
@@ -19,7 +19,6 @@ const VRRP = { four: '192.168.1.90/24', six: '2001:db8::90/64' }
 /** Same limit as for a node failure. */
 const MAX_FAILOVER_MS = DETECTOR_GRACE_MS + 2000
 const QUIET_MS = 100
-
 
 /**
  * Starts keepalived. A master has priority 255 and starts immediately. A backup waits 30 s for it, which suffices on a
@@ -48,8 +47,7 @@ test('the speaker does not announce on the VMAC interfaces of a keepalived backu
     // Disable duplicate address detection, so that addresses are usable immediately.
     await fixture.host(host).run(['sysctl', '-w', 'net.ipv6.conf.default.accept_dad=0'])
     const linkLocal = `fe80::${fixture.getMac(host).slice(-2)}/64`
-    await runIpBatch(host, ['address flush dev eth0 scope link',
-`address add ${linkLocal} dev eth0 nodad`])
+    await runIpBatch(host, ['address flush dev eth0 scope link', `address add ${linkLocal} dev eth0 nodad`])
   }
   await startKeepalived(fixture, FIRST, 'BACKUP')
   await startKeepalived(fixture, 'visitor', 'MASTER')
@@ -97,9 +95,7 @@ async function addSecondLinks(fixture: FailoverFixture, prefix: string): Promise
   await run(['ip', '-batch', '-'], commands.join('\n'))
   await runIpBatch(FIRST, ['link set lan up'])
   const bridge = `link add lan address ${LAN_MACS[SECOND]} type bridge`
-  await runIpBatch(SECOND, [bridge,
-'link set member master lan up',
-'link set lan up'])
+  await runIpBatch(SECOND, [bridge, 'link set member master lan up', 'link set lan up'])
 }
 
 for (const { description, prefix, interfaces } of [

@@ -9,6 +9,7 @@ import { buildUnsolicitedAdvertisement, encodeNdpFrame, getSolicitedNodeGroup } 
 import type { Link } from '../../../src/net/links.ts'
 import { startLinkMonitor } from '../../../src/os/link-monitor.ts'
 import { startNeighborFastPath } from '../../../src/os/neighbor-fast-path.ts'
+import { normalizeCpuMs } from '../../framework/cpu-budget.ts'
 import {
   createVethPairWithoutIpv6,
   EthernetTap,
@@ -17,7 +18,6 @@ import {
   sleep,
 } from '../../framework/netns/network-namespace.ts'
 import { waitUntil } from '../../framework/netns/poll.ts'
-import { normalizeCpuMs } from '../../framework/cpu-budget.ts'
 
 const cleanUps: (() => unknown)[] = []
 afterEach(async () => {

@@ -11,11 +11,22 @@ import {
   buildPoolObject,
 } from '../../framework/builders/model/kube-objects.ts'
 import { mention } from '../../framework/mention.ts'
+import { runIpBatch } from '../../framework/netns/ip-batch.ts'
 import { LoggedProcess } from '../../framework/netns/logged-process.ts'
 import { run } from '../../framework/netns/run-command.ts'
 import { getSandboxDirectory } from '../../framework/netns/sandbox.ts'
-import { applyNftScript, buildForwardingNetwork, buildNetnsCommand, listNftObjects, routeServicesToNode, SERVICE_IPS, startOnHost, stopForwardingFixture, TIMEOUT_MS, waitForCondition } from '../../framework/nftables/conn-forwarding-fixture.ts'
-import { runIpBatch } from '../../framework/netns/ip-batch.ts'
+import {
+  applyNftScript,
+  buildForwardingNetwork,
+  buildNetnsCommand,
+  listNftObjects,
+  routeServicesToNode,
+  SERVICE_IPS,
+  startOnHost,
+  stopForwardingFixture,
+  TIMEOUT_MS,
+  waitForCondition,
+} from '../../framework/nftables/conn-forwarding-fixture.ts'
 
 const LAUNCHER = join(import.meta.dirname, '../../../bin/metallb')
 const DIRECTORY = getSandboxDirectory() ?? ''

@@ -5,10 +5,16 @@ import assert from 'node:assert/strict'
 import { createSocket } from 'node:dgram'
 import { after, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { runIpBatch } from '../../framework/netns/ip-batch.ts'
 import { eventually } from '../../framework/netns/poll.ts'
 import { run } from '../../framework/netns/run-command.ts'
-import { applyNftScript, buildNetnsCommand, listNftObjects, SERVICE_IPS, TIMEOUT_MS } from '../../framework/nftables/conn-forwarding-fixture.ts'
-import { runIpBatch } from '../../framework/netns/ip-batch.ts'
+import {
+  applyNftScript,
+  buildNetnsCommand,
+  listNftObjects,
+  SERVICE_IPS,
+  TIMEOUT_MS,
+} from '../../framework/nftables/conn-forwarding-fixture.ts'
 import {
   addTable,
   buildChain,

@@ -3,7 +3,6 @@
 import '../../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
 import { execFileSync, spawn } from 'node:child_process'
-import { once } from 'node:events'
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
@@ -18,6 +17,7 @@ import {
   runIp,
 } from '../../framework/netns/network-namespace.ts'
 import { waitUntil } from '../../framework/netns/poll.ts'
+import { run } from '../../framework/netns/run-command.ts'
 import {
   bringUpWithoutIpv6,
   createTappedLink,
@@ -29,7 +29,6 @@ import {
   waitForArpResponders,
   waitForGratuitousArp,
 } from './responder-links-fixture.ts'
-import { run } from '../../framework/netns/run-command.ts'
 
 function showIpv6Addresses(name: string): string {
   return execFileSync('ip', ['-6', 'address', 'show', 'dev', name], { encoding: 'utf8' })
@@ -301,7 +300,9 @@ test("the speaker's network interface list batches the changes of 1,000 interfac
   deferCleanup(() => links.close())
   const times: number[] = []
   links.onChange(() => times.push(performance.now()))
-  await runForEachLink((i) => `link add a${i} group 5 type veth peer name b${i}\nlink set a${i} up\nlink set b${i} up\n`)
+  await runForEachLink(
+    (i) => `link add a${i} group 5 type veth peer name b${i}\nlink set a${i} up\nlink set b${i} up\n`,
+  )
   const countWorkingLinks = () => links.list().filter(({ name, up, carrier }) => name !== 'lo' && up && carrier).length
   await waitUntil(() => countWorkingLinks() === 1000, 'a thousand links')
   await runForEachLink((i) => `link set b${i} down\n`)

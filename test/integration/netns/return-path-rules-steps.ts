@@ -7,11 +7,20 @@ import assert from 'node:assert/strict'
 import { connect, createServer } from 'node:net'
 import type { TestContext } from 'node:test'
 import { listPingEntries } from '../../../src/features/ping/speaker/nftables-entries.ts'
-import { mention } from '../../framework/mention.ts'
-import { run } from '../../framework/netns/run-command.ts'
-import { applyNftScript, buildNetnsCommand, countBrokenConnections, destroySockets, listNftObjects, stopForwardingFixture, TIMEOUT_MS, waitForCondition } from '../../framework/nftables/conn-forwarding-fixture.ts'
-import { runIpBatch } from '../../framework/netns/ip-batch.ts'
 import { mustParseIp } from '../../framework/builders/must-parse-ip.ts'
+import { mention } from '../../framework/mention.ts'
+import { runIpBatch } from '../../framework/netns/ip-batch.ts'
+import { run } from '../../framework/netns/run-command.ts'
+import {
+  applyNftScript,
+  buildNetnsCommand,
+  countBrokenConnections,
+  destroySockets,
+  listNftObjects,
+  stopForwardingFixture,
+  TIMEOUT_MS,
+  waitForCondition,
+} from '../../framework/nftables/conn-forwarding-fixture.ts'
 import {
   announceFromNode,
   assertHostConnects,

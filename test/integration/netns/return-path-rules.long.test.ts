@@ -3,7 +3,12 @@
 import '../../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { applyNftScript, buildSanitizedAgent, listNftObjects, waitForCondition } from '../../framework/nftables/conn-forwarding-fixture.ts'
+import {
+  applyNftScript,
+  buildSanitizedAgent,
+  listNftObjects,
+  waitForCondition,
+} from '../../framework/nftables/conn-forwarding-fixture.ts'
 import {
   assertRepliesUseDefaultRoute,
   assertTcpWorks,

@@ -11,11 +11,24 @@ import type { TestContext } from 'node:test'
 import { buildCoreObject, buildL2Advertisement, buildPoolObject } from '../../framework/builders/model/kube-objects.ts'
 import { mention } from '../../framework/mention.ts'
 import { disableChecksumOffload } from '../../framework/netns/checksum-offload.ts'
+import { runIpBatch } from '../../framework/netns/ip-batch.ts'
 import type { LoggedProcess } from '../../framework/netns/logged-process.ts'
 import { run } from '../../framework/netns/run-command.ts'
 import { getSandboxDirectory } from '../../framework/netns/sandbox.ts'
-import { applyNftScript, buildAddressCommands, buildForwardingNetwork, buildNetnsCommand, countBrokenConnections, destroySockets, listNftObjects, SERVICE_IPS, startOnHost, stopForwardingFixture, TIMEOUT_MS, waitForCondition } from '../../framework/nftables/conn-forwarding-fixture.ts'
-import { runIpBatch } from '../../framework/netns/ip-batch.ts'
+import {
+  applyNftScript,
+  buildAddressCommands,
+  buildForwardingNetwork,
+  buildNetnsCommand,
+  countBrokenConnections,
+  destroySockets,
+  listNftObjects,
+  SERVICE_IPS,
+  startOnHost,
+  stopForwardingFixture,
+  TIMEOUT_MS,
+  waitForCondition,
+} from '../../framework/nftables/conn-forwarding-fixture.ts'
 
 const LAUNCHER = join(import.meta.dirname, '../../../bin/metallb')
 const DIRECTORY = getSandboxDirectory() ?? ''

@@ -21,13 +21,30 @@ import {
   TrafficReadingDecoder,
   toTrafficEntry,
 } from '../../../src/nftables-agent/traffic-protocol.ts'
+import { mustParseIp } from '../../framework/builders/must-parse-ip.ts'
 import { buildTrafficMetrics } from '../../framework/builders/speaker/traffic-metrics-fixture.ts'
+import { runIpBatch } from '../../framework/netns/ip-batch.ts'
 import { pollUntil } from '../../framework/netns/poll.ts'
 import { run } from '../../framework/netns/run-command.ts'
-import { applyNftScript, buildAddressCommands, buildKubeProxyRules, buildNetnsCommand, buildNetworkWithOffload, listNftObjects, routeServicesToNode, SERVICE_IPS, stopForwardingFixture, TIMEOUT_MS, waitForCondition } from '../../framework/nftables/conn-forwarding-fixture.ts'
-import { runIpBatch } from '../../framework/netns/ip-batch.ts'
-import { mustParseIp } from '../../framework/builders/must-parse-ip.ts'
-import { buildSctpInit, buildSegment, sendRawPackets, TCP_FLAGS } from '../../framework/nftables/conn-forwarding-forged-packets.ts'
+import {
+  applyNftScript,
+  buildAddressCommands,
+  buildKubeProxyRules,
+  buildNetnsCommand,
+  buildNetworkWithOffload,
+  listNftObjects,
+  routeServicesToNode,
+  SERVICE_IPS,
+  stopForwardingFixture,
+  TIMEOUT_MS,
+  waitForCondition,
+} from '../../framework/nftables/conn-forwarding-fixture.ts'
+import {
+  buildSctpInit,
+  buildSegment,
+  sendRawPackets,
+  TCP_FLAGS,
+} from '../../framework/nftables/conn-forwarding-forged-packets.ts'
 import {
   addTraffic,
   assertCountersMatchCapture,

@@ -5,10 +5,10 @@ import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { monotonicMs } from '../../framework/netns/arp-claim-log.ts'
+import type { ArpProber } from '../../framework/netns/arp-prober.ts'
 import type { FailoverFixture } from '../../framework/netns/failover-fixture.ts'
 import { pollUntil } from '../../framework/netns/poll.ts'
 import { readServiceStatus } from '../../framework/netns/read-service-status.ts'
-import type { ArpProber } from '../../framework/netns/arp-prober.ts'
 import { createFailoverFixture, startArpProber } from './failover-setup.ts'
 
 const ROOT = join(import.meta.dirname, '../../..')

@@ -5,8 +5,8 @@ import assert from 'node:assert/strict'
 import { cpSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, before, test } from 'node:test'
-import { DocPageRunner, type ReaderShell } from '../../framework/tutorials/doc-page-runner.ts'
-import { createReaderShell } from '../../framework/tutorials/start-fixture.ts'
+import { E2E_TIMEOUT_MS } from '../../framework/cluster/e2e-fixture.ts'
+import { waitUntil } from '../../framework/netns/poll.ts'
 import {
   createMigrationFixture,
   createUpstreamChart,
@@ -20,8 +20,8 @@ import {
   type PreservedState,
   printDebugInfo,
 } from '../../framework/take-over/take-over-steps.ts'
-import { E2E_TIMEOUT_MS } from '../../framework/cluster/e2e-fixture.ts'
-import { waitUntil } from '../../framework/netns/poll.ts'
+import { DocPageRunner, type ReaderShell } from '../../framework/tutorials/doc-page-runner.ts'
+import { createReaderShell } from '../../framework/tutorials/start-fixture.ts'
 import { EXAMPLE, startArgoCd, syncWithPruning, waitForSync } from './argo-cd-fixture.ts'
 
 const SPEAKER_ACCOUNT = 'system:serviceaccount:metallb-system:metallb-speaker'

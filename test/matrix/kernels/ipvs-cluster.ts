@@ -12,10 +12,8 @@ import { NAMESPACE } from '../../framework/apiserver/credentials.ts'
 import { ensureKubernetesBinaries } from '../../framework/apiserver/kubernetes-binaries.ts'
 import { buildMetallbObject, buildNamespace, createNode } from '../../framework/apiserver/object-builders.ts'
 import { createScratchDirectory } from '../../framework/apiserver/scratch-directory.ts'
+import { buildSpeakerPod, SPEAKER_LABEL_SELECTOR } from '../../framework/apiserver/speaker-memberlist-fixture.ts'
 import { buildWorkloadPod } from '../../framework/builders/workloads.ts'
-import { LoggedProcess } from '../../framework/netns/logged-process.ts'
-import { pollUntil } from '../../framework/netns/poll.ts'
-import { run } from '../../framework/netns/run-command.ts'
 import {
   API_SERVER_ADDRESS,
   createNetwork,
@@ -24,10 +22,9 @@ import {
   POD_CIDRS,
   runIn,
 } from '../../framework/load-balancing/network.ts'
-import {
-  buildSpeakerPod,
-  SPEAKER_LABEL_SELECTOR,
-} from '../../framework/apiserver/speaker-memberlist-fixture.ts'
+import { LoggedProcess } from '../../framework/netns/logged-process.ts'
+import { pollUntil } from '../../framework/netns/poll.ts'
+import { run } from '../../framework/netns/run-command.ts'
 
 type Speaker = Readonly<{ pod: Manifest; process: LoggedProcess; runDirectory: string }>
 

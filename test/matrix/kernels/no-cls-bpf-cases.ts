@@ -4,8 +4,8 @@ import '../../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
 import { after, test } from 'node:test'
 import { toRetryEntry } from '../../../src/features/retry/speaker/nftables-entries.ts'
-import { listNftObjects, SERVICE_IPS } from '../../framework/nftables/conn-forwarding-fixture.ts'
 import { mustParseIp } from '../../framework/builders/must-parse-ip.ts'
+import { listNftObjects, SERVICE_IPS } from '../../framework/nftables/conn-forwarding-fixture.ts'
 import { choosePods, NODE, RedispatchNode, sendFlows } from '../../framework/nftables/redispatch-fixture.ts'
 
 const node = await RedispatchNode.start()

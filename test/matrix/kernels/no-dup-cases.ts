@@ -3,8 +3,12 @@
 import '../../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
 import { after, test } from 'node:test'
-import { AGENT_BINARY, stopForwardingFixture, waitForCondition } from '../../framework/nftables/conn-forwarding-fixture.ts'
 import { mustParseIp } from '../../framework/builders/must-parse-ip.ts'
+import {
+  AGENT_BINARY,
+  stopForwardingFixture,
+  waitForCondition,
+} from '../../framework/nftables/conn-forwarding-fixture.ts'
 import {
   assertOnLinkClientWorks,
   assertTcpWorks,

@@ -3,8 +3,8 @@
 import '../../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
 import { after, test } from 'node:test'
-import { SERVICE_IPS } from '../../framework/nftables/conn-forwarding-fixture.ts'
 import { runIpBatch } from '../../framework/netns/ip-batch.ts'
+import { SERVICE_IPS } from '../../framework/nftables/conn-forwarding-fixture.ts'
 import { listRedirectTargets, NODE, RedispatchNode, sendFlows } from '../../framework/nftables/redispatch-fixture.ts'
 
 const node = await RedispatchNode.start('bond')

@@ -14,10 +14,10 @@ import { createBgpSocketFactory } from '../../../src/os/bgp-sockets.ts'
 import { startLinkMonitor } from '../../../src/os/link-monitor.ts'
 import { startNeighborFastPath } from '../../../src/os/neighbor-fast-path.ts'
 import { BgpSessionReconciler } from '../../../src/speaker/bgp/session-reconciler.ts'
+import { mustParseIp } from '../../framework/builders/must-parse-ip.ts'
 import { buildClusterState, buildNode, buildPeer } from '../../framework/builders/plan/cluster-state-fixture.ts'
 import { run } from '../../framework/netns/run-command.ts'
 import { TIMEOUT_MS, waitForCondition } from '../../framework/nftables/conn-forwarding-fixture.ts'
-import { mustParseIp } from '../../framework/builders/must-parse-ip.ts'
 
 /** Longer than the five rounds of gratuitous announcements, which would hide a missing one. */
 const ANNOUNCEMENTS_MS = 10_000

@@ -11,6 +11,8 @@ import { getNestedField } from '../../../src/lib/unstructured.ts'
 import { DRAIN_ANNOTATION } from '../../../src/model/node/node.ts'
 import { rankL2Candidates } from '../../../src/plan/l2-election.ts'
 import { applyManifests, readInstallManifests } from '../../framework/apiserver/apply-manifests.ts'
+import { NAMESPACE_FLAGS, startDefaultController } from '../../framework/apiserver/controller-fixture.ts'
+import { createControllerPod, PORTS, routeServiceTo, runCli } from '../../framework/apiserver/live-api-fixture.ts'
 import type { MetallbProcess } from '../../framework/apiserver/metallb-process.ts'
 import {
   buildEndpointSlice,
@@ -18,13 +20,11 @@ import {
   buildPool,
   buildService,
 } from '../../framework/apiserver/object-builders.ts'
+import { MemberlistFixture, NODE_NAMES } from '../../framework/apiserver/speaker-memberlist-fixture.ts'
 import { mention } from '../../framework/mention.ts'
 import { LoggedProcess } from '../../framework/netns/logged-process.ts'
 import { pollUntil } from '../../framework/netns/poll.ts'
 import { run } from '../../framework/netns/run-command.ts'
-import { createControllerPod, PORTS, routeServiceTo, runCli } from '../../framework/apiserver/live-api-fixture.ts'
-import { NAMESPACE_FLAGS, startDefaultController } from '../../framework/apiserver/controller-fixture.ts'
-import { MemberlistFixture, NODE_NAMES } from '../../framework/apiserver/speaker-memberlist-fixture.ts'
 
 const TIMEOUT_MS = 180_000
 const isOwnedByNode1 = (ip: string) => rankL2Candidates({ candidates: NODE_NAMES, ads: [], ip })[0] === 'node-1'

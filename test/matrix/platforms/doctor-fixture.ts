@@ -9,6 +9,7 @@ import { join } from 'node:path'
 import type { DoctorCheckResult, DoctorResponse } from '../../../src/diagnostics/run-doctor-checks.ts'
 import type { StatusResponse } from '../../../src/diagnostics/status-response.ts'
 import { applyManifests } from '../../framework/apiserver/apply-manifests.ts'
+import { NAMESPACE_FLAGS, startDefaultController } from '../../framework/apiserver/controller-fixture.ts'
 import { LAUNCHER, type MetallbProcess } from '../../framework/apiserver/metallb-process.ts'
 import {
   buildEndpointSlice,
@@ -16,12 +17,11 @@ import {
   buildPool,
   buildService,
 } from '../../framework/apiserver/object-builders.ts'
+import { MemberlistFixture, NODE_NAMES } from '../../framework/apiserver/speaker-memberlist-fixture.ts'
 import { mention } from '../../framework/mention.ts'
 import { LoggedProcess } from '../../framework/netns/logged-process.ts'
 import { pollUntil } from '../../framework/netns/poll.ts'
 import { run } from '../../framework/netns/run-command.ts'
-import { NAMESPACE_FLAGS, startDefaultController } from '../../framework/apiserver/controller-fixture.ts'
-import { MemberlistFixture, NODE_NAMES } from '../../framework/apiserver/speaker-memberlist-fixture.ts'
 
 /** Port 80 of `address` leads to port 8080 of the Pod, which has the label `app: NAME` and also listens on port 80. */
 export type TestService = Readonly<{ name: string; address: string; podIp: string; policy: 'Cluster' | 'Local' }>

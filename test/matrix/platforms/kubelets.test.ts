@@ -10,8 +10,8 @@ import { once } from 'node:events'
 import { dirname, join } from 'node:path'
 import { test } from 'node:test'
 import { ensureHelmBinary } from '../../../tools/generate/render-chart.ts'
-import { buildE2eCluster } from '../../framework/cluster/e2e-cluster.ts'
 import { runKubectl } from '../../framework/apiserver/kubectl.ts'
+import { buildE2eCluster } from '../../framework/cluster/e2e-cluster.ts'
 import { getSandboxDirectory } from '../../framework/netns/sandbox.ts'
 
 test('doctor --probe agrees with a client on a cluster with kubelets and kube-proxy', async () => {

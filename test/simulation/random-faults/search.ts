@@ -100,7 +100,7 @@ async function checkSeed<Setup, Cluster>(options: SearchOptions<Setup, Cluster>,
   })
 }
 
-export function buildHistoryArbitrary<Setup, Cluster>({
+function buildHistoryArbitrary<Setup, Cluster>({
   simulation,
   setups,
   durationsMs,

@@ -50,7 +50,7 @@ export function runManifest(io: CommandIo, options: ManifestOptions): number {
 }
 
 /** Returns the static Pod as YAML. Throws a usage error for invalid options. */
-export function formatManifest(options: ManifestOptions): string {
+function formatManifest(options: ManifestOptions): string {
   const { address = '', peers = [], ports = ['6443'], migrate = false, logLevel } = options
   const parsed = parseControlPlaneSettings({ address, peers, ports })
   if (!parsed.ok) throw createUsageError(parsed.message)

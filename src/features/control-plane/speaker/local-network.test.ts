@@ -1,13 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { mustParseIp } from '../../../../test/framework/builders/must-parse-ip.ts'
 import { buildLink } from '../../../../test/framework/fake/link-builder.ts'
-import { formatIp, parseIp } from '../../../net/ip.ts'
+import { formatIp } from '../../../net/ip.ts'
 import type { Link } from '../../../net/links.ts'
 import { formatCidr } from '../../../net/prefix.ts'
 import { findInterfaceWithVip, findLocalNetwork } from './local-network.ts'
-import { mustParseIp } from '../../../../test/framework/builders/must-parse-ip.ts'
-
 
 function build(name: string, cidrs: string, overrides: Partial<Link> = {}): Link {
   const addresses = cidrs.split(' ').map((cidr) => {

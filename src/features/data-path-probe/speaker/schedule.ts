@@ -13,7 +13,7 @@ export type ScheduledTarget = Readonly<{ service: string; node: string; address:
 
 /** Limits the priority of bulk changes. Further targets wait for their periodic probe. */
 const MAX_CHANGED_TARGETS = 32
-export const MAX_SUSPECT_TARGETS = 64
+const MAX_SUSPECT_TARGETS = 64
 /** Time in which each target of a periodic queue is probed once, if it has at most MAX_TARGETS_PER_ROUND. */
 const ROUND_MS = { failed: 8000, healthy: 15_000 } as const
 /**

@@ -18,7 +18,7 @@ export type FleetInstallation = FleetMember &
   }>
 
 /** A Secret with which a cluster reads the cluster `cluster`. */
-export type StoredCredentials = Readonly<{ name: string; cluster: string; kubeconfig: string }>
+type StoredCredentials = Readonly<{ name: string; cluster: string; kubeconfig: string }>
 export type MemberWithCredentials = FleetInstallation & Readonly<{ credentials: readonly StoredCredentials[] }>
 
 /** Reads the fleet controller's Deployment. Throws an OperationalError unless it sets a valid cluster name. */

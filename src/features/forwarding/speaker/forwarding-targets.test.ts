@@ -1,18 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { mustParseIp } from '../../../../test/framework/builders/must-parse-ip.ts'
 import {
   buildBgpAdvertisement,
   buildL2Advertisement,
   buildPeer,
 } from '../../../../test/framework/builders/plan/cluster-state-fixture.ts'
 import { UPLINK } from '../../../../test/framework/builders/speaker/connection-forwarding-fixture.ts'
-import { formatIp, type Ip, parseIp } from '../../../net/ip.ts'
+import { formatIp } from '../../../net/ip.ts'
 import type { Link } from '../../../net/links.ts'
 import { decodeForwardingMetadata, encodeForwardingMetadata } from '../../../plan/members/forwarding-metadata.ts'
 import { buildLocalForwardingMetadata, chooseForwardingTargets } from './forwarding-targets.ts'
 import { findIngressLinks } from './ingress-links.ts'
-import { mustParseIp } from '../../../../test/framework/builders/must-parse-ip.ts'
 
 const makeLink = (name: string, address: string, prefixBits = 24): Link => ({
   ...UPLINK,

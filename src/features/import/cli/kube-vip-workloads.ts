@@ -45,7 +45,7 @@ export function readKubeVipFlag(field: SourceField | undefined): boolean {
 }
 
 /** Returns whether an object is a DaemonSet or a Pod that runs kube-vip. */
-export function isKubeVipWorkload(object: KubeObject): boolean {
+function isKubeVipWorkload(object: KubeObject): boolean {
   if (object.kind !== 'DaemonSet' && object.kind !== 'Pod') return false
   const { containers } =
     object.kind === 'Pod' ? v.parse(PodSpecFields, object['spec']) : v.parse(WorkloadFields, object).spec.template.spec

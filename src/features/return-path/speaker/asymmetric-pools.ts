@@ -41,7 +41,7 @@ type Ingress = Readonly<{ link: Link; peer?: Readonly<{ name: string; onLinkAddr
 /**
  * The asymmetric path of one family of a pool. `ip` is the router on the ingress interface, if exactly one is known.
  */
-export type AsymmetricPath = SuggestedGateway &
+type AsymmetricPath = SuggestedGateway &
   Readonly<{
     ingress: Ingress
     /** The interface of the default route. */

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { mustParseIp } from '../../../../test/framework/builders/must-parse-ip.ts'
 import {
   buildBgpAdvertisement,
   buildClusterState,
@@ -10,7 +11,6 @@ import {
   buildService,
 } from '../../../../test/framework/builders/plan/cluster-state-fixture.ts'
 import { buildDmzModel, buildNodeLink } from '../../../../test/framework/builders/plan/return-path-fixture.ts'
-import { mustParseIp } from '../../../../test/framework/builders/must-parse-ip.ts'
 import { buildArpReply, SimArpProbeSocket } from '../../../../test/framework/fake/arp-probe-socket.ts'
 import { SimClock } from '../../../../test/framework/fake/clock.ts'
 import { buildLink } from '../../../../test/framework/fake/link-builder.ts'

@@ -4,7 +4,11 @@
  * 3.10 and ExaBGP 4.2.21 in two network namespaces. BIRD is AS 4200000001 at 10.9.0.1, and the others have AS numbers
  * from 64502 upwards.
  */
-import { type AddressFamily, type CodecOptions, INITIAL_CODEC_OPTIONS } from '../../../../src/bgp/codec/message-types.ts'
+import {
+  type AddressFamily,
+  type CodecOptions,
+  INITIAL_CODEC_OPTIONS,
+} from '../../../../src/bgp/codec/message-types.ts'
 import { decodeHex } from '../../../../src/net/mac-and-hex.ts'
 
 const BOTH_FAMILIES: ReadonlySet<AddressFamily> = new Set(['ipv4', 'ipv6'])

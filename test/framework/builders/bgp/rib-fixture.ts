@@ -12,7 +12,7 @@ import {
 import type { OutboundSessionParams } from '../../../../src/bgp/outbound-attributes.ts'
 import type { Rib } from '../../../../src/bgp/rib.ts'
 import type { BgpRoute } from '../../../../src/bgp/route.ts'
-import { type Ip, parseIp } from '../../../../src/net/ip.ts'
+import { type Ip } from '../../../../src/net/ip.ts'
 import { type Cidr, formatCidr, parseCidr } from '../../../../src/net/prefix.ts'
 import { mustParseIp } from '../must-parse-ip.ts'
 
@@ -43,7 +43,6 @@ export function buildRoute(prefix: string, path: Partial<BgpRoute> = {}): BgpRou
 export function mustParseCidr(text: string): Cidr {
   return parseCidr(text) ?? assert.fail(text)
 }
-
 
 export class FakeRibPeer {
   readonly #codecOptions: CodecOptions

@@ -1,13 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Builders for the tests of the return path: a pool `dmz` with gateways, and the interfaces of a node. */
-import assert from 'node:assert/strict'
 import type { ConfigModel } from '../../../../src/model/config/config-model.ts'
-import { type Ip, parseIp } from '../../../../src/net/ip.ts'
 import type { Link } from '../../../../src/net/links.ts'
 import { buildLink } from '../../fake/link-builder.ts'
-import { buildClusterState, buildL2Advertisement, buildNode, buildPool } from './cluster-state-fixture.ts'
 import { mustParseIp } from '../must-parse-ip.ts'
-
+import { buildClusterState, buildL2Advertisement, buildNode, buildPool } from './cluster-state-fixture.ts'
 
 /** Builds the interface `eth<number>` with addresses such as `192.0.2.11/24`. */
 export function buildNodeLink(number: number, ...prefixes: readonly string[]): Link {

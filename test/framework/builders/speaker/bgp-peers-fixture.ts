@@ -8,7 +8,6 @@ import type { OpenMessage, PathAttributes } from '../../../../src/bgp/codec/mess
 import type { BgpPeerStatus } from '../../../../src/bgp/peer-config.ts'
 import type { AdvertisedRoute, SuppressedRoute } from '../../../../src/bgp/rib.ts'
 import type { BgpMessageCounts, BgpSessionStatus } from '../../../../src/bgp/session-status.ts'
-import { type Ip, parseIp } from '../../../../src/net/ip.ts'
 import { parseCidr } from '../../../../src/net/prefix.ts'
 import type { BgpPeerDisplayConfig, BgpPeerStats } from '../../../../src/speaker/bgp/peer-stats.ts'
 import { mustParseIp } from '../must-parse-ip.ts'
@@ -210,7 +209,6 @@ function buildSentRoute(text: string, attributes: PathAttributes): AdvertisedRou
   const nextHops = [mustParseIp('10.0.0.11')]
   return { prefix: mustParseCidr(text), outgoing: { key: '', family: 'ipv4', attributes, nextHops } }
 }
-
 
 function mustParseCidr(text: string): ReturnType<typeof parseCidr> & {} {
   return parseCidr(text) ?? assert.fail(text)

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Defines the failure scenarios that should raise an alert, and the alerts that each one fires. */
 import { forEachConcurrently } from '../../../framework/apiserver/apply-manifests.ts'
-import { buildMetallbObject } from '../../../framework/apiserver/object-builders.ts'
 import { SERVICES_PATH } from '../../../framework/apiserver/controller-fixture.ts'
+import { buildMetallbObject } from '../../../framework/apiserver/object-builders.ts'
 import { waitForBgpSessions } from '../routers/routers-assertions.ts'
 import { type HostName, NODE_NAMES } from '../routers/routers-fixture.ts'
 import type { AlertsFixture } from './alerts-fixture.ts'

@@ -5,9 +5,9 @@
  */
 import { existsSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
-import { extractCommands } from '../../../framework/doc-commands.ts'
 import { type MetallbProcess } from '../../../framework/apiserver/metallb-process.ts'
 import { createScratchDirectory } from '../../../framework/apiserver/scratch-directory.ts'
+import { extractCommands } from '../../../framework/doc-commands.ts'
 import type { GuideClusterFixture } from '../guides/guide-fixture.ts'
 
 const ROOT = join(import.meta.dirname, '../../../..')
@@ -20,7 +20,7 @@ export const FLEET_RUNBOOKS: ReadonlySet<string> = new Set([
 ])
 
 /** Values that a reader substitutes for a runbook's placeholders, such as POOL. */
-export type RunbookPlaceholders = Readonly<Record<string, string>>
+type RunbookPlaceholders = Readonly<Record<string, string>>
 
 /** Selects the commands of PAGE.md in docs/runbooks/. */
 export type RunbookOptions = Readonly<{ page: string; placeholders?: RunbookPlaceholders }>

@@ -16,6 +16,7 @@ import { getNestedField } from '../../../../src/lib/unstructured.ts'
 import type { Manifest } from '../../../framework/apiserver/api-client.ts'
 import { type ApiServer, startApiServer } from '../../../framework/apiserver/api-server.ts'
 import { applyManifests, readInstallManifests } from '../../../framework/apiserver/apply-manifests.ts'
+import { startLeader, waitForAddress } from '../../../framework/apiserver/controller-fixture.ts'
 import { createServiceAccountUser, NAMESPACE } from '../../../framework/apiserver/credentials.ts'
 import type { MetallbProcess } from '../../../framework/apiserver/metallb-process.ts'
 import {
@@ -29,7 +30,6 @@ import {
 import { waitForObject } from '../../../framework/apiserver/wait-for-objects.ts'
 import { runCommandLine } from '../../../framework/fake/cli-command-line.ts'
 import { FakeCommandContext } from '../../../framework/fake/cli-context.ts'
-import { startLeader, waitForAddress } from '../../../framework/apiserver/controller-fixture.ts'
 
 /**
  * The users in the order of their privileges. The tenant has the role `view` in namespace `default`. `on-call` is an

@@ -11,9 +11,9 @@ import { after, before, test } from 'node:test'
 import { getNestedList, getNestedString } from '../../../../src/lib/unstructured.ts'
 import { applyManifests } from '../../../framework/apiserver/apply-manifests.ts'
 import { buildMetallbObject, buildPool } from '../../../framework/apiserver/object-builders.ts'
+import { MemberlistFixture, type NodeName } from '../../../framework/apiserver/speaker-memberlist-fixture.ts'
 import { waitForObjects } from '../../../framework/apiserver/wait-for-objects.ts'
 import { mention } from '../../../framework/mention.ts'
-import { MemberlistFixture, type NodeName } from '../../../framework/apiserver/speaker-memberlist-fixture.ts'
 
 const STATES = '/apis/metallb.io/v1beta1/namespaces/metallb-system/configurationstates'
 const BLOCK_GOSSIP_RULESET =

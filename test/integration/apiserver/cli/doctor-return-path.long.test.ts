@@ -10,12 +10,12 @@ import { delimiter, dirname, join } from 'node:path'
 import { after, before, test } from 'node:test'
 import { getNestedList, getNestedString } from '../../../../src/lib/unstructured.ts'
 import { applyManifests } from '../../../framework/apiserver/apply-manifests.ts'
+import { startLeader, waitForAddress } from '../../../framework/apiserver/controller-fixture.ts'
 import type { MetallbProcess } from '../../../framework/apiserver/metallb-process.ts'
 import { buildEndpointSlice, buildMetallbObject, buildService } from '../../../framework/apiserver/object-builders.ts'
+import { MemberlistFixture } from '../../../framework/apiserver/speaker-memberlist-fixture.ts'
 import { mention } from '../../../framework/mention.ts'
 import { pollUntil } from '../../../framework/netns/poll.ts'
-import { startLeader, waitForAddress } from '../../../framework/apiserver/controller-fixture.ts'
-import { MemberlistFixture } from '../../../framework/apiserver/speaker-memberlist-fixture.ts'
 
 const TIMEOUT_MS = 60_000
 let fixture: MemberlistFixture

@@ -15,6 +15,7 @@ import { createSelfSignedCertificate } from '../../../../src/lib/x509.ts'
 import type { ApiClient, Manifest } from '../../../framework/apiserver/api-client.ts'
 import { type ApiServer, startApiServer } from '../../../framework/apiserver/api-server.ts'
 import { applyCrds, applyManifests, readInstallManifests } from '../../../framework/apiserver/apply-manifests.ts'
+import { getIngressIp, SERVICES_PATH } from '../../../framework/apiserver/controller-fixture.ts'
 import { LAUNCHER } from '../../../framework/apiserver/metallb-process.ts'
 import { getNestedField } from '../../../framework/apiserver/nested-field.ts'
 import {
@@ -28,7 +29,6 @@ import {
 import { createScratchDirectory } from '../../../framework/apiserver/scratch-directory.ts'
 import { mention } from '../../../framework/mention.ts'
 import { eventually } from '../../../framework/netns/poll.ts'
-import { getIngressIp, SERVICES_PATH } from '../../../framework/apiserver/controller-fixture.ts'
 import {
   ControllerPod,
   createPodNetwork,

@@ -13,10 +13,10 @@ import { after, before, test } from 'node:test'
 import { getNestedField } from '../../../../src/lib/unstructured.ts'
 import { applyManifests } from '../../../framework/apiserver/apply-manifests.ts'
 import { buildEndpointSlice, buildService } from '../../../framework/apiserver/object-builders.ts'
+import { MemberlistFixture } from '../../../framework/apiserver/speaker-memberlist-fixture.ts'
 import { waitForObject } from '../../../framework/apiserver/wait-for-objects.ts'
 import { monotonicMs } from '../../../framework/netns/arp-claim-log.ts'
 import { ArpProber } from '../../../framework/netns/arp-prober.ts'
-import { MemberlistFixture } from '../../../framework/apiserver/speaker-memberlist-fixture.ts'
 import { createOperatorKubeconfig } from './operator-user.ts'
 
 const PLUGIN_PATH = join(import.meta.dirname, '../../../../bin/kubectl-metallb')

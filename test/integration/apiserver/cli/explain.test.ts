@@ -15,6 +15,13 @@ import type { ExplainStep } from '../../../../src/diagnostics/explain-response.t
 import type { Manifest } from '../../../framework/apiserver/api-client.ts'
 import { type ApiServer, startApiServer } from '../../../framework/apiserver/api-server.ts'
 import { applyCrds, applyManifests } from '../../../framework/apiserver/apply-manifests.ts'
+import {
+  buildRbacManifests,
+  formatCondition,
+  SERVICES_PATH,
+  startLeader,
+  waitForAddress,
+} from '../../../framework/apiserver/controller-fixture.ts'
 import { type MetallbProcess } from '../../../framework/apiserver/metallb-process.ts'
 import {
   buildMetallbObject,
@@ -23,13 +30,6 @@ import {
   createNode,
 } from '../../../framework/apiserver/object-builders.ts'
 import { waitForObject } from '../../../framework/apiserver/wait-for-objects.ts'
-import {
-  buildRbacManifests,
-  formatCondition,
-  SERVICES_PATH,
-  startLeader,
-  waitForAddress,
-} from '../../../framework/apiserver/controller-fixture.ts'
 
 const PLUGIN_PATH = join(import.meta.dirname, '../../../../bin/kubectl-metallb')
 let server: ApiServer

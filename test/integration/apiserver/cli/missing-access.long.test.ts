@@ -13,9 +13,13 @@ import { getNestedList, getNestedString } from '../../../../src/lib/unstructured
 import type { Manifest } from '../../../framework/apiserver/api-client.ts'
 import { applyManifests } from '../../../framework/apiserver/apply-manifests.ts'
 import { NAMESPACE } from '../../../framework/apiserver/credentials.ts'
+import {
+  isOptionalPermission,
+  listGrantedPermissions,
+  type RbacPermission,
+} from '../../../framework/apiserver/rbac-audit.ts'
 import { waitForObject } from '../../../framework/apiserver/wait-for-objects.ts'
 import { mention } from '../../../framework/mention.ts'
-import { isOptionalPermission, listGrantedPermissions, type RbacPermission } from '../../../framework/apiserver/rbac-audit.ts'
 import {
   AccessFixture,
   CONFIGURATION,

@@ -8,12 +8,12 @@ import { execFile } from 'node:child_process'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { applyManifests } from '../../../framework/apiserver/apply-manifests.ts'
+import { startLeader } from '../../../framework/apiserver/controller-fixture.ts'
 import { buildEndpointSlice, buildService } from '../../../framework/apiserver/object-builders.ts'
+import { MemberlistFixture } from '../../../framework/apiserver/speaker-memberlist-fixture.ts'
 import { mention } from '../../../framework/mention.ts'
 import { pollUntil } from '../../../framework/netns/poll.ts'
 import { run } from '../../../framework/netns/run-command.ts'
-import { startLeader } from '../../../framework/apiserver/controller-fixture.ts'
-import { MemberlistFixture } from '../../../framework/apiserver/speaker-memberlist-fixture.ts'
 
 const PLUGIN = join(import.meta.dirname, '../../../../bin/kubectl-metallb')
 

@@ -7,6 +7,7 @@ import { buildNodeAssignedAnnotations } from '../../../../src/findings/node-assi
 import type { ApiClient, Manifest } from '../../../framework/apiserver/api-client.ts'
 import type { ApiServer } from '../../../framework/apiserver/api-server.ts'
 import { applyCrds, applyManifests } from '../../../framework/apiserver/apply-manifests.ts'
+import { buildRbacManifests, waitForAddress } from '../../../framework/apiserver/controller-fixture.ts'
 import {
   buildEndpointSlice,
   buildMetallbObject,
@@ -15,7 +16,6 @@ import {
   buildService,
   createNode,
 } from '../../../framework/apiserver/object-builders.ts'
-import { buildRbacManifests, waitForAddress } from '../../../framework/apiserver/controller-fixture.ts'
 
 const NODES = ['worker-1', 'worker-2', 'worker-3']
 const ROUTERS = { 'tor-a': '10.0.0.253', 'tor-b': '10.0.0.254' }

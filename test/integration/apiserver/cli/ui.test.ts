@@ -19,11 +19,11 @@ import { ROLLOUT_GRACE_MS } from '../../../../src/diagnostics/rollout.ts'
 import { asRecord } from '../../../../src/lib/unstructured.ts'
 import { buildWebUi } from '../../../../tools/build/build-ui.ts'
 import { type ApiServer, startApiServer } from '../../../framework/apiserver/api-server.ts'
+import { NAMESPACE_FLAGS, startController, waitForAddress } from '../../../framework/apiserver/controller-fixture.ts'
 import { LAUNCHER, type MetallbProcess } from '../../../framework/apiserver/metallb-process.ts'
 import { buildMetallbObject, buildService } from '../../../framework/apiserver/object-builders.ts'
-import { eventually } from '../../../framework/netns/poll.ts'
 import { normalizeCpuMs } from '../../../framework/cpu-budget.ts'
-import { NAMESPACE_FLAGS, startController, waitForAddress } from '../../../framework/apiserver/controller-fixture.ts'
+import { eventually } from '../../../framework/netns/poll.ts'
 import {
   configureUiCluster,
   createAnnouncedServices,

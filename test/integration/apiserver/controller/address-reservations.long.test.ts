@@ -6,7 +6,7 @@ import assert from 'node:assert/strict'
 import { execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdirSync, writeFileSync } from 'node:fs'
-import { delimiter, dirname, join } from 'node:path'
+import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { after, afterEach, before, test } from 'node:test'
 import { setFlagsFromString } from 'node:v8'
@@ -23,6 +23,16 @@ import { ensureHelmBinary } from '../../../../tools/generate/render-chart.ts'
 import type { Manifest } from '../../../framework/apiserver/api-client.ts'
 import { type ApiServer, startApiServer } from '../../../framework/apiserver/api-server.ts'
 import { applyCrds, applyManifests } from '../../../framework/apiserver/apply-manifests.ts'
+import {
+  buildRbacManifests,
+  formatCondition,
+  getIngressIp,
+  listAssignedAddresses,
+  SERVICES_PATH,
+  startLeader,
+  waitForAddress,
+} from '../../../framework/apiserver/controller-fixture.ts'
+import { buildShellEnv } from '../../../framework/apiserver/kubectl.ts'
 import type { MetallbProcess } from '../../../framework/apiserver/metallb-process.ts'
 import { getNestedField } from '../../../framework/apiserver/nested-field.ts'
 import {
@@ -35,17 +45,7 @@ import { waitForObject } from '../../../framework/apiserver/wait-for-objects.ts'
 import { mention } from '../../../framework/mention.ts'
 import { pollUntil } from '../../../framework/netns/poll.ts'
 import { createOperatorKubeconfig } from '../cli/operator-user.ts'
-import {
-  buildRbacManifests,
-  formatCondition,
-  getIngressIp,
-  listAssignedAddresses,
-  SERVICES_PATH,
-  startLeader,
-  waitForAddress,
-} from '../../../framework/apiserver/controller-fixture.ts'
 import { RequestDelayingProxy } from './request-delaying-proxy.ts'
-import { buildShellEnv } from '../../../framework/apiserver/kubectl.ts'
 
 const RESERVATIONS = '/apis/ipam.metallb.io/v1alpha1/namespaces/metallb-system/addressreservations'
 const LEASE = '/apis/coordination.k8s.io/v1/namespaces/metallb-system/leases/metallb-controller'

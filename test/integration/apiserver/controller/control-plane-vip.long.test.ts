@@ -13,6 +13,16 @@ import { renderChart } from '../../../../tools/generate/render-chart.ts'
 import type { Manifest } from '../../../framework/apiserver/api-client.ts'
 import { applyCrds, applyManifests, readManifests } from '../../../framework/apiserver/apply-manifests.ts'
 import {
+  buildRbacManifests,
+  formatCondition,
+  getIngressIp,
+  NAMESPACE_FLAGS,
+  SERVICES_PATH,
+  startController,
+  startLeader,
+  waitForAddress,
+} from '../../../framework/apiserver/controller-fixture.ts'
+import {
   buildMetallbObject,
   buildNamespace,
   buildPool,
@@ -27,16 +37,6 @@ import {
 import { mention } from '../../../framework/mention.ts'
 import { eventually } from '../../../framework/netns/poll.ts'
 import { CliFixture } from '../cli/cli-fixture.ts'
-import {
-  buildRbacManifests,
-  formatCondition,
-  getIngressIp,
-  NAMESPACE_FLAGS,
-  SERVICES_PATH,
-  startController,
-  startLeader,
-  waitForAddress,
-} from '../../../framework/apiserver/controller-fixture.ts'
 
 const REPORT = { path: '/api/v1/namespaces/metallb-system/configmaps', name: 'metallb-controller-report' }
 const REQUEST = { annotations: { 'metallb.io/loadBalancerIPs': VIP } }

@@ -10,8 +10,6 @@ import { after, before, beforeEach, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type ApiServer, startApiServer } from '../../../framework/apiserver/api-server.ts'
 import { applyCrds, applyManifests } from '../../../framework/apiserver/apply-manifests.ts'
-import { buildNamespace, buildPool, buildService } from '../../../framework/apiserver/object-builders.ts'
-import { createSeededRandomInt } from '../../../framework/seeded-random.ts'
 import {
   assertValidAllocations,
   buildRbacManifests,
@@ -21,6 +19,8 @@ import {
   startLeader,
   waitForAllAssigned,
 } from '../../../framework/apiserver/controller-fixture.ts'
+import { buildNamespace, buildPool, buildService } from '../../../framework/apiserver/object-builders.ts'
+import { createSeededRandomInt } from '../../../framework/seeded-random.ts'
 import { RequestDelayingProxy } from './request-delaying-proxy.ts'
 
 const POOL_SIZE = 12

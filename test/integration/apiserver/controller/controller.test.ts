@@ -9,15 +9,6 @@ import { isDeepStrictEqual } from 'node:util'
 import type { Manifest } from '../../../framework/apiserver/api-client.ts'
 import { type ApiServer, startApiServer } from '../../../framework/apiserver/api-server.ts'
 import { applyCrds, applyManifests } from '../../../framework/apiserver/apply-manifests.ts'
-import type { MetallbProcess } from '../../../framework/apiserver/metallb-process.ts'
-import { getNestedField } from '../../../framework/apiserver/nested-field.ts'
-import {
-  buildMetallbObject,
-  buildNamespace,
-  buildPool,
-  buildService,
-} from '../../../framework/apiserver/object-builders.ts'
-import { waitForObject, waitForObjects } from '../../../framework/apiserver/wait-for-objects.ts'
 import {
   buildRbacManifests,
   formatCondition,
@@ -29,6 +20,15 @@ import {
   startLeader,
   waitForAddress,
 } from '../../../framework/apiserver/controller-fixture.ts'
+import type { MetallbProcess } from '../../../framework/apiserver/metallb-process.ts'
+import { getNestedField } from '../../../framework/apiserver/nested-field.ts'
+import {
+  buildMetallbObject,
+  buildNamespace,
+  buildPool,
+  buildService,
+} from '../../../framework/apiserver/object-builders.ts'
+import { waitForObject, waitForObjects } from '../../../framework/apiserver/wait-for-objects.ts'
 import { testRenumbering } from './renumbering-suite.ts'
 
 const METALLB = '/apis/metallb.io/v1beta1/namespaces/metallb-system'

@@ -10,6 +10,7 @@ import type { ApiClient, Manifest } from '../../../framework/apiserver/api-clien
 import type { ApiServer } from '../../../framework/apiserver/api-server.ts'
 import { applyManifests } from '../../../framework/apiserver/apply-manifests.ts'
 import { isDeniedByRbac } from '../../../framework/apiserver/audit-log.ts'
+import { formatCondition, SERVICES_PATH, waitForAddress } from '../../../framework/apiserver/controller-fixture.ts'
 import type { LogLine, MetallbProcess } from '../../../framework/apiserver/metallb-process.ts'
 import { getNestedField } from '../../../framework/apiserver/nested-field.ts'
 import {
@@ -21,12 +22,11 @@ import {
 } from '../../../framework/apiserver/object-builders.ts'
 import { waitForObject, waitForObjects } from '../../../framework/apiserver/wait-for-objects.ts'
 import { mention } from '../../../framework/mention.ts'
+import { getsArpReply, waitForArpReplyState } from '../../../framework/netns/arp-client.ts'
 import { EthernetTap, runIp } from '../../../framework/netns/network-namespace.ts'
 import { waitUntil } from '../../../framework/netns/poll.ts'
 import { NODE_NAME, startInstalledCluster, startPod } from '../install/installation-fixture.ts'
-import { getsArpReply, waitForArpReplyState } from '../../../framework/netns/arp-client.ts'
 import { StubBgpRouter } from '../speaker/stub-bgp-router.ts'
-import { formatCondition, SERVICES_PATH, waitForAddress } from '../../../framework/apiserver/controller-fixture.ts'
 
 const OTHER_NODE = 'node-2'
 const METALLB_API_PATH = '/apis/metallb.io/v1beta1/namespaces/metallb-system'

@@ -11,12 +11,6 @@ import { buildBundle } from '../../../../tools/build/bundle.ts'
 import { type ApiServer, startApiServer } from '../../../framework/apiserver/api-server.ts'
 import { applyCrds, applyManifests } from '../../../framework/apiserver/apply-manifests.ts'
 import type { AuditEvent } from '../../../framework/apiserver/audit-log.ts'
-import { createPod } from '../../../framework/apiserver/emulated-pod.ts'
-import type { MetallbProcess } from '../../../framework/apiserver/metallb-process.ts'
-import { buildNamespace, buildPool, buildService } from '../../../framework/apiserver/object-builders.ts'
-import { createScratchDirectory } from '../../../framework/apiserver/scratch-directory.ts'
-import { waitForObject } from '../../../framework/apiserver/wait-for-objects.ts'
-import { pollUntil } from '../../../framework/netns/poll.ts'
 import {
   assertValidAllocations,
   buildRbacManifests,
@@ -30,6 +24,12 @@ import {
   waitForAddress,
   waitForAllAssigned,
 } from '../../../framework/apiserver/controller-fixture.ts'
+import { createPod } from '../../../framework/apiserver/emulated-pod.ts'
+import type { MetallbProcess } from '../../../framework/apiserver/metallb-process.ts'
+import { buildNamespace, buildPool, buildService } from '../../../framework/apiserver/object-builders.ts'
+import { createScratchDirectory } from '../../../framework/apiserver/scratch-directory.ts'
+import { waitForObject } from '../../../framework/apiserver/wait-for-objects.ts'
+import { pollUntil } from '../../../framework/netns/poll.ts'
 import { RequestDelayingProxy } from './request-delaying-proxy.ts'
 
 /**

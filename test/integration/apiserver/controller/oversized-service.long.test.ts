@@ -5,8 +5,6 @@ import { test } from 'node:test'
 import { getNestedList, getNestedString } from '../../../../src/lib/unstructured.ts'
 import { startApiServer } from '../../../framework/apiserver/api-server.ts'
 import { applyCrds, applyManifests } from '../../../framework/apiserver/apply-manifests.ts'
-import { buildNamespace, buildPool, buildService } from '../../../framework/apiserver/object-builders.ts'
-import { waitForObject } from '../../../framework/apiserver/wait-for-objects.ts'
 import {
   buildRbacManifests,
   formatCondition,
@@ -14,6 +12,8 @@ import {
   startLeader,
   waitForAddress,
 } from '../../../framework/apiserver/controller-fixture.ts'
+import { buildNamespace, buildPool, buildService } from '../../../framework/apiserver/object-builders.ts'
+import { waitForObject } from '../../../framework/apiserver/wait-for-objects.ts'
 
 test('the controller rejects an oversized Service until it shrinks, and preserves the conditions of other controllers', async (context) => {
   const server = await startApiServer()

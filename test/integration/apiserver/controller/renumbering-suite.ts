@@ -7,10 +7,10 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { promisify } from 'node:util'
 import type { ApiServer } from '../../../framework/apiserver/api-server.ts'
+import { getIngressIp, SERVICES_PATH } from '../../../framework/apiserver/controller-fixture.ts'
 import { buildMetallbObject, buildPool, buildService } from '../../../framework/apiserver/object-builders.ts'
 import { waitForObject } from '../../../framework/apiserver/wait-for-objects.ts'
 import { parseCodeBlocks } from '../../../framework/markdown-blocks.ts'
-import { getIngressIp, SERVICES_PATH } from '../../../framework/apiserver/controller-fixture.ts'
 
 const GUIDE = join(import.meta.dirname, '../../../../docs/guides/change-a-pool.md')
 

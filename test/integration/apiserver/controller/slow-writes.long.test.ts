@@ -10,10 +10,15 @@ import { createServer, type Socket } from 'node:net'
 import { after, before, test } from 'node:test'
 import { type ApiServer, startApiServer } from '../../../framework/apiserver/api-server.ts'
 import { applyCrds, applyManifests } from '../../../framework/apiserver/apply-manifests.ts'
+import {
+  buildRbacManifests,
+  SERVICES_PATH,
+  startDefaultController,
+  waitForAddress,
+} from '../../../framework/apiserver/controller-fixture.ts'
 import type { MetallbProcess } from '../../../framework/apiserver/metallb-process.ts'
 import { buildNamespace, buildPool, buildService } from '../../../framework/apiserver/object-builders.ts'
 import { pollUntil } from '../../../framework/netns/poll.ts'
-import { buildRbacManifests, SERVICES_PATH, startDefaultController, waitForAddress } from '../../../framework/apiserver/controller-fixture.ts'
 
 const WRITE_DELAY_SECONDS = 4
 const sockets: Socket[] = []

@@ -1,13 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Tests the admission warnings that kubectl shows when the webhooks admit a write or deletion. */
 import assert from 'node:assert/strict'
-import { spawnSync } from 'node:child_process'
 import type { TestContext } from 'node:test'
 import type { Manifest } from '../../../framework/apiserver/api-client.ts'
 import type { ApiServer } from '../../../framework/apiserver/api-server.ts'
+import { tryKubectlSync } from '../../../framework/apiserver/kubectl.ts'
 import { buildMetallbObject, buildPool } from '../../../framework/apiserver/object-builders.ts'
 import { ANNOTATION_WARNING_CASES } from './webhook-admission-steps.ts'
-import { tryKubectlSync } from '../../../framework/apiserver/kubectl.ts'
 
 const NAMESPACE_ARGS = ['--namespace', 'metallb-system']
 

@@ -27,10 +27,10 @@ import {
 } from '../../../framework/apiserver/object-builders.ts'
 import { createScratchDirectory } from '../../../framework/apiserver/scratch-directory.ts'
 import { waitForObject } from '../../../framework/apiserver/wait-for-objects.ts'
+import { BindServer, buildExternalDns } from '../../../framework/fleet/external-dns-fixture.ts'
 import { mention } from '../../../framework/mention.ts'
 import { run } from '../../../framework/netns/run-command.ts'
 import { getSandboxDirectory } from '../../../framework/netns/sandbox.ts'
-import { BindServer, buildExternalDns } from '../../../framework/fleet/external-dns-fixture.ts'
 
 // Temporary directories are named by PID, and PIDs are unique only within the sandbox.
 process.env['TMPDIR'] = getSandboxDirectory()

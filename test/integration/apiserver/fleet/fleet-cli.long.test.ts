@@ -3,16 +3,16 @@
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'
-import { delimiter, dirname, join } from 'node:path'
+import { join } from 'node:path'
 import { after, before, test } from 'node:test'
 import type { ApiClient } from '../../../framework/apiserver/api-client.ts'
 import { type ApiServer, startApiServer } from '../../../framework/apiserver/api-server.ts'
 import { applyCrds, applyManifests, readManifests } from '../../../framework/apiserver/apply-manifests.ts'
 import { createServiceAccountUser } from '../../../framework/apiserver/credentials.ts'
+import { buildShellEnv } from '../../../framework/apiserver/kubectl.ts'
 import { buildNamespace, buildPool } from '../../../framework/apiserver/object-builders.ts'
 import { createScratchDirectory } from '../../../framework/apiserver/scratch-directory.ts'
 import { mention } from '../../../framework/mention.ts'
-import { buildShellEnv } from '../../../framework/apiserver/kubectl.ts'
 
 const ROOT = join(import.meta.dirname, '../../../..')
 const READER = createServiceAccountUser('metallb-fleet-reader')

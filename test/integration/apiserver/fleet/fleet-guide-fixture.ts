@@ -10,7 +10,6 @@ import { createServer, type Server } from 'node:http'
 import { request } from 'node:https'
 import { delimiter, join } from 'node:path'
 import { text } from 'node:stream/consumers'
-import { extractCommands } from '../../../framework/doc-commands.ts'
 import type { Manifest } from '../../../framework/apiserver/api-client.ts'
 import { type ApiServer, startApiServer } from '../../../framework/apiserver/api-server.ts'
 import { applyCrds, applyManifests, readManifests } from '../../../framework/apiserver/apply-manifests.ts'
@@ -24,6 +23,7 @@ import {
   createNode,
 } from '../../../framework/apiserver/object-builders.ts'
 import { createScratchDirectory } from '../../../framework/apiserver/scratch-directory.ts'
+import { extractCommands } from '../../../framework/doc-commands.ts'
 import { writeKubectlWrapper } from '../../../framework/fleet/kubectl-wrapper.ts'
 
 const ROOT = join(import.meta.dirname, '../../../..')

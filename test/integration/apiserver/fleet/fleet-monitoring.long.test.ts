@@ -7,7 +7,6 @@ import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { parse, parseAllDocuments } from 'yaml'
 import { renderChart } from '../../../../tools/generate/render-chart.ts'
-import { readRepoFile } from '../../../framework/repo-files.ts'
 import { createScratchDirectory } from '../../../framework/apiserver/scratch-directory.ts'
 import { replaceOrFail } from '../../../framework/builders/replace-or-fail.ts'
 import type { FleetCluster } from '../../../framework/fleet/fleet-cluster.ts'
@@ -27,6 +26,7 @@ import {
 } from '../../../framework/netns/grafana-dashboard.ts'
 import { pollUntil, SLOW_POLLING, waitUntil } from '../../../framework/netns/poll.ts'
 import { type Prometheus, type PrometheusSeries, startPrometheus } from '../../../framework/netns/prometheus.ts'
+import { readRepoFile } from '../../../framework/repo-files.ts'
 import { startFleet, TIMEOUT_MS } from './start-fleet.ts'
 
 const [VALUES = '', CLUSTER_VALUES = '', FEDERATION_JOBS = ''] = parseCodeBlocks(

@@ -6,12 +6,20 @@
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import { readFileSync } from 'node:fs'
-import { delimiter, dirname, join } from 'node:path'
+import { join } from 'node:path'
 import { after, before, test } from 'node:test'
 import { promisify } from 'node:util'
 import type { Manifest } from '../../../framework/apiserver/api-client.ts'
 import { type ApiServer, startApiServer } from '../../../framework/apiserver/api-server.ts'
 import { applyCrds, applyManifests } from '../../../framework/apiserver/apply-manifests.ts'
+import {
+  buildRbacManifests,
+  formatCondition,
+  SERVICES_PATH,
+  startLeader,
+  waitForAddress,
+} from '../../../framework/apiserver/controller-fixture.ts'
+import { buildShellEnv } from '../../../framework/apiserver/kubectl.ts'
 import type { MetallbProcess } from '../../../framework/apiserver/metallb-process.ts'
 import { getNestedField } from '../../../framework/apiserver/nested-field.ts'
 import {
@@ -22,14 +30,6 @@ import {
 } from '../../../framework/apiserver/object-builders.ts'
 import { waitForObject } from '../../../framework/apiserver/wait-for-objects.ts'
 import { parseSteps } from '../../../framework/cluster/doc-transcript.ts'
-import {
-  buildRbacManifests,
-  formatCondition,
-  SERVICES_PATH,
-  startLeader,
-  waitForAddress,
-} from '../../../framework/apiserver/controller-fixture.ts'
-import { buildShellEnv } from '../../../framework/apiserver/kubectl.ts'
 
 const STEPS = parseSteps(readFileSync(join(import.meta.dirname, '../../../../docs/guides/backup.md'), 'utf8'))
 const LABELS = { 'app.kubernetes.io/component': 'controller' }

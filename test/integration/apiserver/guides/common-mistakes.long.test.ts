@@ -8,6 +8,7 @@ import '../../../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
 import type { Manifest } from '../../../framework/apiserver/api-client.ts'
+import { formatCondition, SERVICES_PATH } from '../../../framework/apiserver/controller-fixture.ts'
 import { createPod } from '../../../framework/apiserver/emulated-pod.ts'
 import { getNestedField } from '../../../framework/apiserver/nested-field.ts'
 import {
@@ -19,7 +20,6 @@ import {
 import { waitForObject, waitForObjects } from '../../../framework/apiserver/wait-for-objects.ts'
 import { mention } from '../../../framework/mention.ts'
 import { runIp } from '../../../framework/netns/network-namespace.ts'
-import { formatCondition, SERVICES_PATH } from '../../../framework/apiserver/controller-fixture.ts'
 import { StubBgpRouter } from '../speaker/stub-bgp-router.ts'
 import { type CommandResult, GuideClusterFixture } from './guide-fixture.ts'
 

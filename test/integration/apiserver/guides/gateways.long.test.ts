@@ -14,6 +14,13 @@ import { getNestedString } from '../../../../src/lib/unstructured.ts'
 import type { Manifest } from '../../../framework/apiserver/api-client.ts'
 import type { ApiServer } from '../../../framework/apiserver/api-server.ts'
 import { applyManifests, readManifests } from '../../../framework/apiserver/apply-manifests.ts'
+import {
+  formatCondition,
+  getIngressIp,
+  listControllerWrites,
+  SERVICES_PATH,
+  waitForAddress,
+} from '../../../framework/apiserver/controller-fixture.ts'
 import { createServiceAccountUser, NAMESPACE } from '../../../framework/apiserver/credentials.ts'
 import { LAUNCHER, type MetallbProcess } from '../../../framework/apiserver/metallb-process.ts'
 import {
@@ -24,17 +31,10 @@ import {
 } from '../../../framework/apiserver/object-builders.ts'
 import { waitForObject, waitForObjects } from '../../../framework/apiserver/wait-for-objects.ts'
 import { mention } from '../../../framework/mention.ts'
+import { getsArpReply, waitForArpReplyState } from '../../../framework/netns/arp-client.ts'
 import { EthernetTap } from '../../../framework/netns/network-namespace.ts'
 import { waitUntil } from '../../../framework/netns/poll.ts'
-import {
-  formatCondition,
-  getIngressIp,
-  listControllerWrites,
-  SERVICES_PATH,
-  waitForAddress,
-} from '../../../framework/apiserver/controller-fixture.ts'
 import { NODE_NAME, startInstalledCluster, startPod } from '../install/installation-fixture.ts'
-import { getsArpReply, waitForArpReplyState } from '../../../framework/netns/arp-client.ts'
 import { buildGatewayService, GATEWAY_QUIRKS, NGINX_CLASS } from './gateway-services.ts'
 
 const GUIDE = readFileSync(join(import.meta.dirname, '../../../../docs/guides/gateways.md'), 'utf8')

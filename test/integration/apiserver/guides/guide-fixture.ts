@@ -14,6 +14,7 @@ import { queryLocalDaemon } from '../../../../src/server/admin-socket-client.ts'
 import type { ApiClient, Manifest } from '../../../framework/apiserver/api-client.ts'
 import { type ApiServer, startApiServer } from '../../../framework/apiserver/api-server.ts'
 import { applyManifests, forEachConcurrently } from '../../../framework/apiserver/apply-manifests.ts'
+import { formatCondition, getIngressIp } from '../../../framework/apiserver/controller-fixture.ts'
 import { MetallbProcess } from '../../../framework/apiserver/metallb-process.ts'
 import { getNestedField } from '../../../framework/apiserver/nested-field.ts'
 import { createNode } from '../../../framework/apiserver/object-builders.ts'
@@ -21,7 +22,6 @@ import { createScratchDirectory } from '../../../framework/apiserver/scratch-dir
 import { waitForObject, waitForObjects } from '../../../framework/apiserver/wait-for-objects.ts'
 import { createVethPairWithoutIpv6, runIp } from '../../../framework/netns/network-namespace.ts'
 import { eventually, pollUntil, SLOW_POLLING } from '../../../framework/netns/poll.ts'
-import { formatCondition, getIngressIp } from '../../../framework/apiserver/controller-fixture.ts'
 
 const INSTALLATION = join(import.meta.dirname, '../../../../deploy/manifests/metallb-native.yaml')
 /** Address of this network namespace, on which controllers serve their webhooks. Nodes have other addresses. */

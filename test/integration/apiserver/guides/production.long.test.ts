@@ -5,10 +5,10 @@ import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { after, before, beforeEach, test } from 'node:test'
 import type { Manifest } from '../../../framework/apiserver/api-client.ts'
+import { formatCondition } from '../../../framework/apiserver/controller-fixture.ts'
 import { buildMetallbObject, buildPool, buildService } from '../../../framework/apiserver/object-builders.ts'
 import { waitForObject } from '../../../framework/apiserver/wait-for-objects.ts'
 import { mention } from '../../../framework/mention.ts'
-import { formatCondition } from '../../../framework/apiserver/controller-fixture.ts'
 import { GuideClusterFixture } from './guide-fixture.ts'
 
 const MANIFESTS = join(import.meta.dirname, '../../../../examples/production/manifests')

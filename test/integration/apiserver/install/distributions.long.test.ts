@@ -12,6 +12,13 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { ApiClient, Manifest } from '../../../framework/apiserver/api-client.ts'
 import type { ApiServer } from '../../../framework/apiserver/api-server.ts'
 import { applyManifests } from '../../../framework/apiserver/apply-manifests.ts'
+import {
+  formatCondition,
+  getIngressIp,
+  listControllerWrites,
+  SERVICES_PATH,
+  waitForAddress,
+} from '../../../framework/apiserver/controller-fixture.ts'
 import type { MetallbProcess } from '../../../framework/apiserver/metallb-process.ts'
 import { getNestedField } from '../../../framework/apiserver/nested-field.ts'
 import {
@@ -23,13 +30,6 @@ import {
 import { createScratchDirectory } from '../../../framework/apiserver/scratch-directory.ts'
 import { waitForObject, waitForObjects } from '../../../framework/apiserver/wait-for-objects.ts'
 import { mention } from '../../../framework/mention.ts'
-import {
-  formatCondition,
-  getIngressIp,
-  listControllerWrites,
-  SERVICES_PATH,
-  waitForAddress,
-} from '../../../framework/apiserver/controller-fixture.ts'
 import { NODE_NAME, startInstalledCluster, startPod } from './installation-fixture.ts'
 
 const NAMESPACE_PATH = '/api/v1/namespaces/metallb-system'

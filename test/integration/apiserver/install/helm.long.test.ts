@@ -4,21 +4,20 @@
  * notes, the rollback to MetalLB's chart, and a complete installation and removal (install-and-uninstall-suite.ts).
  */
 import assert from 'node:assert/strict'
-import { execFileSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
 import { parse, parseAllDocuments } from 'yaml'
 import { asRecord, getNestedField } from '../../../../src/lib/unstructured.ts'
 import { CHART_DIRECTORY, ensureHelmBinary, renderChart, runHelm } from '../../../../tools/generate/render-chart.ts'
-import { createUpstreamChart, revertToMetallb } from '../../../framework/take-over/take-over-fixture.ts'
 import type { Manifest } from '../../../framework/apiserver/api-client.ts'
 import { type ApiServer, startApiServer } from '../../../framework/apiserver/api-server.ts'
+import { runKubectlSync } from '../../../framework/apiserver/kubectl.ts'
 import { createScratchDirectory } from '../../../framework/apiserver/scratch-directory.ts'
 import { mention } from '../../../framework/mention.ts'
 import { renderParentChart } from '../../../framework/parent-chart.ts'
+import { createUpstreamChart, revertToMetallb } from '../../../framework/take-over/take-over-fixture.ts'
 import { enforcePodSecurityByDefault, registerInstallAndUninstallTests } from './install-and-uninstall-suite.ts'
-import { runKubectlSync } from '../../../framework/apiserver/kubectl.ts'
 
 type ValuesCase = Readonly<{ name: string; values: object; parent?: true; noticed?: readonly string[] }>
 const VALUES_CASES: readonly ValuesCase[] = parse(
@@ -34,7 +33,6 @@ before(async () => {
   runKubectlSync(server, ['wait', '--for=condition=Established', 'customresourcedefinitions', '--all'])
 })
 after(async () => await server.stop())
-
 
 /** Uses server-side apply, as Helm 4 does. The API server then rejects unknown fields. */
 function apply(items: readonly object[], ...flags: readonly string[]): void {
@@ -156,7 +154,15 @@ test('the plugin reverts to the MetalLB 0.14 chart, which sets a caBundle field 
   const admin = { server, directory: createScratchDirectory('revert-to-metallb') }
   const caBundle = readFileSync(server.caFile, 'base64')
   const patch = JSON.stringify({ spec: { conversion: { webhook: { clientConfig: { caBundle } } } } })
-  runKubectlSync(server, ['patch', 'crd', 'bgppeers.metallb.io', '--field-manager=MetalLB', '--type=merge', '--patch', patch])
+  runKubectlSync(server, [
+    'patch',
+    'crd',
+    'bgppeers.metallb.io',
+    '--field-manager=MetalLB',
+    '--type=merge',
+    '--patch',
+    patch,
+  ])
   assert.throws(
     () => runHelmForNotes('upgrade', 'metallb', createUpstreamChart(admin, '0.14.9')),
     /conflict with "MetalLB".*caBundle/s,
@@ -169,7 +175,13 @@ test('the plugin reverts to the MetalLB 0.14 chart, which sets a caBundle field 
 
   const getArgs = ['--namespace', 'metallb-system', 'get']
   assert.equal(runKubectlSync(server, [...getArgs, 'poddisruptionbudgets', '-o', 'name']), '')
-  const strategy = runKubectlSync(server, [...getArgs, 'daemonset', 'metallb-speaker', '-o', 'jsonpath={.spec.updateStrategy.type}'])
+  const strategy = runKubectlSync(server, [
+    ...getArgs,
+    'daemonset',
+    'metallb-speaker',
+    '-o',
+    'jsonpath={.spec.updateStrategy.type}',
+  ])
   assert.equal(strategy, 'RollingUpdate')
   assert.match(runKubectlSync(server, [...getArgs, 'ipaddresspools', '-o', 'name']), /\/lan$/m)
 })

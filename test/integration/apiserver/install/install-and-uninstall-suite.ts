@@ -13,13 +13,13 @@ import { getNestedField, getNestedList, getNestedString } from '../../../../src/
 import { CHART_DIRECTORY, ensureHelmBinary } from '../../../../tools/generate/render-chart.ts'
 import { ApiClient } from '../../../framework/apiserver/api-client.ts'
 import type { ApiServer } from '../../../framework/apiserver/api-server.ts'
+import { SERVICES_PATH, startController, waitForAddress } from '../../../framework/apiserver/controller-fixture.ts'
 import type { MetallbProcess } from '../../../framework/apiserver/metallb-process.ts'
 import { buildService } from '../../../framework/apiserver/object-builders.ts'
 import { createScratchDirectory } from '../../../framework/apiserver/scratch-directory.ts'
 import { waitForObject } from '../../../framework/apiserver/wait-for-objects.ts'
 import { mention } from '../../../framework/mention.ts'
 import { pollUntil } from '../../../framework/netns/poll.ts'
-import { SERVICES_PATH, startController, waitForAddress } from '../../../framework/apiserver/controller-fixture.ts'
 
 /** Not the default namespace, so that `uninstall` has to discover it. */
 const NAMESPACE = 'lb'

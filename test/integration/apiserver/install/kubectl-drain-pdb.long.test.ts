@@ -14,12 +14,12 @@ import { getNestedField, getNestedString } from '../../../../src/lib/unstructure
 import { CHART_DIRECTORY, ensureHelmBinary, runHelm } from '../../../../tools/generate/render-chart.ts'
 import { type ApiServer, startApiServer } from '../../../framework/apiserver/api-server.ts'
 import { ManagedChildProcess } from '../../../framework/apiserver/child-process.ts'
+import { runKubectl } from '../../../framework/apiserver/kubectl.ts'
 import { ensureKubernetesBinaries } from '../../../framework/apiserver/kubernetes-binaries.ts'
 import { createNode } from '../../../framework/apiserver/object-builders.ts'
 import { createScratchDirectory } from '../../../framework/apiserver/scratch-directory.ts'
 import { parseCodeBlocks } from '../../../framework/markdown-blocks.ts'
 import { eventually, pollUntil } from '../../../framework/netns/poll.ts'
-import { runKubectl } from '../../../framework/apiserver/kubectl.ts'
 
 const ROOT = join(import.meta.dirname, '../../../..')
 const PDB_PATH = '/apis/policy/v1/namespaces/metallb-system/poddisruptionbudgets/metallb-controller'

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Applies deploy/manifests with kubectl to a real API server, both as a single file and as a kustomization. */
 import assert from 'node:assert/strict'
-import { execFileSync } from 'node:child_process'
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
@@ -11,13 +10,13 @@ import type { Manifest } from '../../../framework/apiserver/api-client.ts'
 import { type ApiServer, startApiServer } from '../../../framework/apiserver/api-server.ts'
 import { CRD_DIRECTORY } from '../../../framework/apiserver/apply-manifests.ts'
 import { createServiceAccountUser } from '../../../framework/apiserver/credentials.ts'
+import { writeDebugKustomization } from '../../../framework/apiserver/debug-kustomization.ts'
+import { runKubectlSync } from '../../../framework/apiserver/kubectl.ts'
 import { getNestedField } from '../../../framework/apiserver/nested-field.ts'
 import { createScratchDirectory } from '../../../framework/apiserver/scratch-directory.ts'
 import { TENANT_ACCOUNT, testFleetAnnotationPolicy } from '../fleet/fleet-annotation-policy-suite.ts'
-import { writeDebugKustomization } from '../../../framework/apiserver/debug-kustomization.ts'
 import { MOVED_ACCOUNTS, testGuardCompatibility } from './guard-compatibility-suite.ts'
 import { testStolenTokens } from './stolen-token-suite.ts'
-import { runKubectlSync } from '../../../framework/apiserver/kubectl.ts'
 
 const ROOT = join(import.meta.dirname, '../../../..')
 const MANIFESTS_DIRECTORY = join(ROOT, 'deploy/manifests')

@@ -3,7 +3,11 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { readManifests } from '../../../framework/apiserver/apply-manifests.ts'
 import type { AuditEvent } from '../../../framework/apiserver/audit-log.ts'
-import { findPermissionMismatches, listAuditedRequests, listGrantedPermissions } from '../../../framework/apiserver/rbac-audit.ts'
+import {
+  findPermissionMismatches,
+  listAuditedRequests,
+  listGrantedPermissions,
+} from '../../../framework/apiserver/rbac-audit.ts'
 
 const ACCOUNT = { name: 'robot', namespace: 'home' }
 const USER = 'system:serviceaccount:home:robot'

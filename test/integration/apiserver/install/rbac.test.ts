@@ -22,10 +22,14 @@ import {
   buildPool,
   buildService,
 } from '../../../framework/apiserver/object-builders.ts'
+import {
+  findPermissionMismatches,
+  listAuditedRequests,
+  listGrantedPermissions,
+} from '../../../framework/apiserver/rbac-audit.ts'
 import { waitForObject, waitForObjects } from '../../../framework/apiserver/wait-for-objects.ts'
 import { pollUntil } from '../../../framework/netns/poll.ts'
 import { installedObjects, NODE_NAME, startInstalledCluster, startPod } from './installation-fixture.ts'
-import { findPermissionMismatches, listAuditedRequests, listGrantedPermissions } from '../../../framework/apiserver/rbac-audit.ts'
 
 const PROMETHEUS = createServiceAccountUser('prometheus', 'monitoring')
 const SERVICES = '/api/v1/namespaces/default/services'

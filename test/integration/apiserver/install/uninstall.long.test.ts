@@ -14,10 +14,6 @@ import {
   readInstallManifests,
   removeCrds,
 } from '../../../framework/apiserver/apply-manifests.ts'
-import type { MetallbProcess } from '../../../framework/apiserver/metallb-process.ts'
-import { buildNamespace, buildPool, buildService } from '../../../framework/apiserver/object-builders.ts'
-import { waitForObject } from '../../../framework/apiserver/wait-for-objects.ts'
-import { run } from '../../../framework/netns/run-command.ts'
 import {
   buildRbacManifests,
   getIngressIp,
@@ -27,6 +23,10 @@ import {
   startLeader,
   waitForAllAssigned,
 } from '../../../framework/apiserver/controller-fixture.ts'
+import type { MetallbProcess } from '../../../framework/apiserver/metallb-process.ts'
+import { buildNamespace, buildPool, buildService } from '../../../framework/apiserver/object-builders.ts'
+import { waitForObject } from '../../../framework/apiserver/wait-for-objects.ts'
+import { run } from '../../../framework/netns/run-command.ts'
 
 const MANIFESTS = join(import.meta.dirname, '../../../../deploy/manifests')
 const NAMESPACE_PATH = '/api/v1/namespaces/metallb-system'

@@ -2,12 +2,12 @@
 /** Tests connection retry on three nodes with kube-proxy, for dual-stack Services on Layer 2 and with BGP. */
 import assert from 'node:assert/strict'
 import type { TestContext } from 'node:test'
-import { mention } from '../../../framework/mention.ts'
-import { waitUntil } from '../../../framework/netns/poll.ts'
 import { createBalancingCluster } from '../../../framework/load-balancing/cluster.ts'
 import { formatNodeAddresses, occupyTable, runIn } from '../../../framework/load-balancing/network.ts'
 import { type BalancingNode, POLLING } from '../../../framework/load-balancing/node.ts'
 import { type TestService, Workload } from '../../../framework/load-balancing/workload.ts'
+import { mention } from '../../../framework/mention.ts'
+import { waitUntil } from '../../../framework/netns/poll.ts'
 
 const REQUESTS = 60
 /** Without retry, a fifth fail. */

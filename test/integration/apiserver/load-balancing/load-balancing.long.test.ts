@@ -6,11 +6,11 @@
 import '../../../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
 import { before, test } from 'node:test'
-import { run } from '../../../framework/netns/run-command.ts'
 import { assertEvenLoad, assertFlowsSurvive } from '../../../framework/load-balancing/assertions.ts'
 import { type BalancingCluster, createBalancingCluster } from '../../../framework/load-balancing/cluster.ts'
 import { runIn } from '../../../framework/load-balancing/network.ts'
 import { Workload } from '../../../framework/load-balancing/workload.ts'
+import { run } from '../../../framework/netns/run-command.ts'
 
 /** Slow enough that the links limit the throughput even on a busy machine. */
 const LINK_SPEED = '10mbit'

@@ -3,9 +3,10 @@
 import assert from 'node:assert/strict'
 import type { TestContext } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { eventually } from '../../../framework/netns/poll.ts'
 import { assertFlowsSurvive } from '../../../framework/load-balancing/assertions.ts'
 import { addTable, runIn } from '../../../framework/load-balancing/network.ts'
+import { type TestService, Workload } from '../../../framework/load-balancing/workload.ts'
+import { eventually } from '../../../framework/netns/poll.ts'
 import {
   assertCopied,
   assertLosses,
@@ -17,7 +18,6 @@ import {
   readMetric,
   sum,
 } from './redispatch-fixture.ts'
-import { type TestService, Workload } from '../../../framework/load-balancing/workload.ts'
 
 /** `workload` has a Service on Layer 2 and one with BGP. */
 type Scene = Readonly<{ fixture: RedispatchCluster; workload: Workload }>

@@ -2,9 +2,10 @@
 /** Tests that redispatch works behind the firewalls of the surviving nodes, and gets no packet past them. */
 import assert from 'node:assert/strict'
 import type { TestContext } from 'node:test'
-import { type Firewall, startCalicoModel, startFirewalld, startUfw } from './firewalls.ts'
 import { formatAddresses, formatNodeAddresses, runIn } from '../../../framework/load-balancing/network.ts'
 import type { BalancingNode } from '../../../framework/load-balancing/node.ts'
+import { Workload } from '../../../framework/load-balancing/workload.ts'
+import { type Firewall, startCalicoModel, startFirewalld, startUfw } from './firewalls.ts'
 import {
   assertCopied,
   assertLosses,
@@ -12,7 +13,6 @@ import {
   ORDINARY,
   type RedispatchCluster,
 } from './redispatch-fixture.ts'
-import { Workload } from '../../../framework/load-balancing/workload.ts'
 
 type FirewallKind = Readonly<{ name: string; start(host: string): Promise<Firewall>; canDeny: boolean }>
 /** Each workload has one Service on Layer 2. That of `restricted` admits only the client on the LAN. */

@@ -2,13 +2,13 @@
 /** Runs three nodes, of which the third fails, and observes what becomes of the first packets of new flows. */
 import assert from 'node:assert/strict'
 import type { TestContext } from 'node:test'
-import { eventually, type PollTiming, waitUntil } from '../../../framework/netns/poll.ts'
-import { applyNftScript } from '../../../framework/nftables/conn-forwarding-fixture.ts'
 import type { FlowTarget } from '../../../framework/load-balancing/client-process.ts'
 import { type BalancingCluster, createBalancingCluster } from '../../../framework/load-balancing/cluster.ts'
 import { formatAddresses, formatNodeAddresses, runIn } from '../../../framework/load-balancing/network.ts'
 import { type BalancingNode, POLLING } from '../../../framework/load-balancing/node.ts'
 import type { TestService } from '../../../framework/load-balancing/workload.ts'
+import { eventually, type PollTiming, waitUntil } from '../../../framework/netns/poll.ts'
+import { applyNftScript } from '../../../framework/nftables/conn-forwarding-fixture.ts'
 
 export type ProxyMode = 'nftables' | 'iptables'
 

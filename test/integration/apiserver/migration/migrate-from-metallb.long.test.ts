@@ -13,6 +13,14 @@ import { NOT_ANNOUNCED_GRACE_MS } from '../../../../src/controller/status/announ
 import type { Manifest } from '../../../framework/apiserver/api-client.ts'
 import { type ApiServer, startApiServer } from '../../../framework/apiserver/api-server.ts'
 import { applyCrds, applyManifests } from '../../../framework/apiserver/apply-manifests.ts'
+import {
+  formatCondition,
+  listControllerWrites,
+  POOL_ANNOTATION,
+  SERVICES_PATH,
+  startLeader,
+  waitForAddress,
+} from '../../../framework/apiserver/controller-fixture.ts'
 import type { MetallbProcess } from '../../../framework/apiserver/metallb-process.ts'
 import { getNestedField } from '../../../framework/apiserver/nested-field.ts'
 import {
@@ -24,14 +32,6 @@ import {
   createNode,
 } from '../../../framework/apiserver/object-builders.ts'
 import { createScratchDirectory } from '../../../framework/apiserver/scratch-directory.ts'
-import {
-  formatCondition,
-  listControllerWrites,
-  POOL_ANNOTATION,
-  SERVICES_PATH,
-  startLeader,
-  waitForAddress,
-} from '../../../framework/apiserver/controller-fixture.ts'
 
 const ROOT = join(import.meta.dirname, '../../../..')
 const METALLB = '/apis/metallb.io/v1beta1/namespaces/metallb-system'

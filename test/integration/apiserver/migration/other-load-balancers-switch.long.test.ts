@@ -13,6 +13,7 @@ import { describeCompetingLoadBalancer } from '../../../../src/findings/competin
 import { getNestedField, getNestedList, getNestedString } from '../../../../src/lib/unstructured.ts'
 import type { ApiClient, Manifest } from '../../../framework/apiserver/api-client.ts'
 import { applyManifests, readInstallManifests } from '../../../framework/apiserver/apply-manifests.ts'
+import { SERVICES_PATH, waitForAddress } from '../../../framework/apiserver/controller-fixture.ts'
 import { LAUNCHER, MetallbProcess } from '../../../framework/apiserver/metallb-process.ts'
 import {
   buildEndpointSlice,
@@ -22,13 +23,16 @@ import {
   buildService,
 } from '../../../framework/apiserver/object-builders.ts'
 import { createScratchDirectory } from '../../../framework/apiserver/scratch-directory.ts'
+import {
+  API_SERVER_ADDRESS,
+  MemberlistFixture,
+  NODE_NAMES,
+} from '../../../framework/apiserver/speaker-memberlist-fixture.ts'
 import { waitForObject, waitForObjects } from '../../../framework/apiserver/wait-for-objects.ts'
 import { mention } from '../../../framework/mention.ts'
 import { runIp } from '../../../framework/netns/network-namespace.ts'
 import { pollUntil } from '../../../framework/netns/poll.ts'
-import { SERVICES_PATH, waitForAddress } from '../../../framework/apiserver/controller-fixture.ts'
 import { setWebhookEndpoints } from '../controller/controller-pod-fixture.ts'
-import { API_SERVER_ADDRESS, MemberlistFixture, NODE_NAMES } from '../../../framework/apiserver/speaker-memberlist-fixture.ts'
 import {
   CILIUM_CONFIGURATION,
   CILIUM_SERVICES,

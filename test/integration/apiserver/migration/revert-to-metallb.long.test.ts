@@ -10,11 +10,11 @@ import { dirname, join } from 'node:path'
 import { after, before, test } from 'node:test'
 import { getNestedString } from '../../../../src/lib/unstructured.ts'
 import { CHART_DIRECTORY, ensureHelmBinary, runHelm } from '../../../../tools/generate/render-chart.ts'
-import { createUpstreamChart } from '../../../framework/take-over/take-over-fixture.ts'
 import { type ApiServer, startApiServer } from '../../../framework/apiserver/api-server.ts'
+import { runKubectlSync } from '../../../framework/apiserver/kubectl.ts'
 import { createScratchDirectory } from '../../../framework/apiserver/scratch-directory.ts'
 import { mention } from '../../../framework/mention.ts'
-import { runKubectlSync } from '../../../framework/apiserver/kubectl.ts'
+import { createUpstreamChart } from '../../../framework/take-over/take-over-fixture.ts'
 
 const PLUGIN = join(import.meta.dirname, '../../../../bin/kubectl-metallb')
 const NAMESPACE = 'metallb-system'

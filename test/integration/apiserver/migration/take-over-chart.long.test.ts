@@ -4,13 +4,12 @@
  * The tests build on each other.
  */
 import assert from 'node:assert/strict'
-import { spawnSync } from 'node:child_process'
 import { after, before, test } from 'node:test'
 import { CHART_DIRECTORY, runHelm } from '../../../../tools/generate/render-chart.ts'
-import { createUpstreamChart } from '../../../framework/take-over/take-over-fixture.ts'
 import { type ApiServer, startApiServer } from '../../../framework/apiserver/api-server.ts'
-import { createScratchDirectory } from '../../../framework/apiserver/scratch-directory.ts'
 import { tryKubectlSync } from '../../../framework/apiserver/kubectl.ts'
+import { createScratchDirectory } from '../../../framework/apiserver/scratch-directory.ts'
+import { createUpstreamChart } from '../../../framework/take-over/take-over-fixture.ts'
 
 const NAMESPACE = 'metallb-system'
 const directory = createScratchDirectory('take-over-chart')

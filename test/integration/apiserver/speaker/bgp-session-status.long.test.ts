@@ -5,12 +5,11 @@
  */
 import '../../../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
-import { execFile } from 'node:child_process'
 import { after, before, test } from 'node:test'
-import { promisify } from 'node:util'
 import type { ApiClient, Manifest } from '../../../framework/apiserver/api-client.ts'
 import type { ApiServer } from '../../../framework/apiserver/api-server.ts'
 import { applyManifests } from '../../../framework/apiserver/apply-manifests.ts'
+import { runKubectl } from '../../../framework/apiserver/kubectl.ts'
 import type { MetallbProcess } from '../../../framework/apiserver/metallb-process.ts'
 import { getNestedField } from '../../../framework/apiserver/nested-field.ts'
 import {
@@ -24,7 +23,6 @@ import { mention } from '../../../framework/mention.ts'
 import { runIp } from '../../../framework/netns/network-namespace.ts'
 import { NODE_NAME, startInstalledCluster, startPod } from '../install/installation-fixture.ts'
 import { StubBgpRouter } from './stub-bgp-router.ts'
-import { runKubectl } from '../../../framework/apiserver/kubectl.ts'
 
 const SESSIONS = '/apis/metallb.io/v1beta1/namespaces/metallb-system/bgpsessionstates'
 const PEERS = '/apis/metallb.io/v1beta2/namespaces/metallb-system/bgppeers'

@@ -20,8 +20,8 @@ import {
 import { waitForObjects } from '../../../framework/apiserver/wait-for-objects.ts'
 import { mention } from '../../../framework/mention.ts'
 import { monotonicMs } from '../../../framework/netns/arp-claim-log.ts'
-import { eventually, pollUntil } from '../../../framework/netns/poll.ts'
 import { ArpProber } from '../../../framework/netns/arp-prober.ts'
+import { eventually, pollUntil } from '../../../framework/netns/poll.ts'
 import { NODE_NAMES, RoutersFixture } from '../routers/routers-fixture.ts'
 import { startSpeakerPod } from '../routers/routers-speaker-pods.ts'
 

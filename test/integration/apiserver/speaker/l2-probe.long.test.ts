@@ -9,17 +9,21 @@ import { buildGratuitousArp, encodeArpFrame } from '../../../../src/l2/arp.ts'
 import { parseIp } from '../../../../src/net/ip.ts'
 import type { Manifest } from '../../../framework/apiserver/api-client.ts'
 import { applyManifests } from '../../../framework/apiserver/apply-manifests.ts'
+import { formatCondition, SERVICES_PATH, startLeader } from '../../../framework/apiserver/controller-fixture.ts'
 import { LAUNCHER, type MetallbProcess } from '../../../framework/apiserver/metallb-process.ts'
 import { buildEndpointSlice, buildMetallbObject } from '../../../framework/apiserver/object-builders.ts'
 import { createScratchDirectory } from '../../../framework/apiserver/scratch-directory.ts'
+import {
+  MEMBERLIST_SECRET,
+  MemberlistFixture,
+  NODE_NAMES,
+} from '../../../framework/apiserver/speaker-memberlist-fixture.ts'
 import { waitForObject, waitForObjects } from '../../../framework/apiserver/wait-for-objects.ts'
 import { mention } from '../../../framework/mention.ts'
 import { EthernetTap } from '../../../framework/netns/network-namespace.ts'
 import { pollUntil } from '../../../framework/netns/poll.ts'
 import { run } from '../../../framework/netns/run-command.ts'
 import { GossipMemberProcess } from '../../interop/gossip-member.ts'
-import { formatCondition, SERVICES_PATH, startLeader } from '../../../framework/apiserver/controller-fixture.ts'
-import { MEMBERLIST_SECRET, MemberlistFixture, NODE_NAMES } from '../../../framework/apiserver/speaker-memberlist-fixture.ts'
 
 /** Allows for a busy machine. */
 const TIMEOUT_MS = 40_000

@@ -12,12 +12,17 @@ import { buildGratuitousArp, encodeArpFrame } from '../../../../src/l2/arp.ts'
 import { DETECTOR_GRACE_MS } from '../../../../src/speaker/membership/config.ts'
 import { getNestedField } from '../../../framework/apiserver/nested-field.ts'
 import { buildService } from '../../../framework/apiserver/object-builders.ts'
+import {
+  MemberlistFixture,
+  NODE_NAMES,
+  type NodeName,
+  SPEAKER_LABEL_SELECTOR,
+} from '../../../framework/apiserver/speaker-memberlist-fixture.ts'
 import { type ObjectsByName, waitForObjects } from '../../../framework/apiserver/wait-for-objects.ts'
 import { monotonicMs } from '../../../framework/netns/arp-claim-log.ts'
+import { ArpProber } from '../../../framework/netns/arp-prober.ts'
 import { EthernetTap } from '../../../framework/netns/network-namespace.ts'
 import { waitUntil } from '../../../framework/netns/poll.ts'
-import { ArpProber } from '../../../framework/netns/arp-prober.ts'
-import { MemberlistFixture, NODE_NAMES, type NodeName, SPEAKER_LABEL_SELECTOR } from '../../../framework/apiserver/speaker-memberlist-fixture.ts'
 
 /** These speakers have no connection forwarding. The 2 s allow for the detection on a busy machine. */
 const MAX_FAILOVER_MS = DETECTOR_GRACE_MS + 2000

@@ -31,9 +31,9 @@ import {
   createNode,
 } from '../../../framework/apiserver/object-builders.ts'
 import { waitForObject, waitForObjects } from '../../../framework/apiserver/wait-for-objects.ts'
+import { getsArpReply, waitForArpReplyState } from '../../../framework/netns/arp-client.ts'
 import { createVethPairWithoutIpv6, EthernetTap, runIp } from '../../../framework/netns/network-namespace.ts'
 import { waitUntil } from '../../../framework/netns/poll.ts'
-import { getsArpReply, waitForArpReplyState } from '../../../framework/netns/arp-client.ts'
 
 const METALLB_API_PATH = '/apis/metallb.io/v1beta1/namespaces/metallb-system'
 const L2_STATUSES = `${METALLB_API_PATH}/servicel2statuses`

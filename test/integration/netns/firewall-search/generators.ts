@@ -3,8 +3,9 @@
  * Draws scenarios and test cases. Most fields have few values, and the usual value is the most likely, so that packets
  * interact with each other and with the rules. A value that is listed twice is twice as likely.
  */
-import type { RandomInt } from '../../../framework/seeded-random.ts'
+
 import { TCP_FLAGS } from '../../../framework/nftables/conn-forwarding-forged-packets.ts'
+import type { RandomInt } from '../../../framework/seeded-random.ts'
 import { COPY_TTLS, IDS_PER_TEST_CASE, type Scenario } from './lab.ts'
 import { type Batch, type Flow, OPTION_COUNT, type Packet, type TestCase, TRANSPORT_HEADER_BYTES } from './packets.ts'
 import type { Firewall, FirewallChain, FirewallRule } from './rulesets.ts'

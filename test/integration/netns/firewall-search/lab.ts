@@ -13,10 +13,16 @@ import type {
   ForwardingEntry,
   ForwardingInterface,
 } from '../../../../src/nftables-agent/agent-protocol.ts'
+import { mustParseIp } from '../../../framework/builders/must-parse-ip.ts'
 import { buildNativeTestTool } from '../../../framework/netns/network-namespace.ts'
 import { run } from '../../../framework/netns/run-command.ts'
-import { AGENT_BINARY, buildNetnsCommand, listNftObjects, NftablesAgentFixture, stopForwardingFixture } from '../../../framework/nftables/conn-forwarding-fixture.ts'
-import { mustParseIp } from '../../../framework/builders/must-parse-ip.ts'
+import {
+  AGENT_BINARY,
+  buildNetnsCommand,
+  listNftObjects,
+  NftablesAgentFixture,
+  stopForwardingFixture,
+} from '../../../framework/nftables/conn-forwarding-fixture.ts'
 import { TCP_FLAGS } from '../../../framework/nftables/conn-forwarding-forged-packets.ts'
 import {
   encodePacket,

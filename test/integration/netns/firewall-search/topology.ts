@@ -10,9 +10,9 @@
  * interface on which it arrives. The cluster exists twice: with our tables, and without them as the reference.
  */
 import { disableChecksumOffload } from '../../../framework/netns/checksum-offload.ts'
+import { runIpBatch } from '../../../framework/netns/ip-batch.ts'
 import { run } from '../../../framework/netns/run-command.ts'
 import { buildNetnsCommand } from '../../../framework/nftables/conn-forwarding-fixture.ts'
-import { runIpBatch } from '../../../framework/netns/ip-batch.ts'
 
 export const FAMILIES = ['ipv4', 'ipv6'] as const
 export const NODES = [1, 2] as const

@@ -3,14 +3,13 @@ import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http'
 import { test } from 'node:test'
-import { setTimeout as sleep } from 'node:timers/promises'
+import { waitUntil } from '../../../../../test/framework/netns/poll.ts'
 import { type Clock, systemClock } from '../../../../lib/clock.ts'
 import type { KubeObject } from '../../../../lib/kube-object.ts'
 import { createLog } from '../../../../lib/log.ts'
 import { ClusterConnectivityTracker } from './connectivity.ts'
 import { readRemoteMemberStatuses } from './read-member-status.ts'
 import { RemoteClusterManager } from './remote-cluster-manager.ts'
-import { waitUntil } from '../../../../../test/framework/netns/poll.ts'
 
 /** A clock that runs five times as fast. Request timeouts are not affected. */
 const fastClock: Clock = {
@@ -66,7 +65,6 @@ function buildSecret(url: string): KubeObject {
   const kubeconfig = Buffer.from(JSON.stringify(config)).toString('base64')
   return { apiVersion: 'v1', kind: 'Secret', metadata, data: { kubeconfig } }
 }
-
 
 const CASES: readonly (readonly [string, string, Handler, string, RegExp])[] = [
   [
