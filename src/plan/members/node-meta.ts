@@ -225,29 +225,30 @@ export function encodeSpeakerMetadata(metadata: SpeakerMetadata): Uint8Array {
       if (value.length + entry.length > availableBytes) break
       value.push(...entry)
     }
-    if (value.length > 0) out.push(kind, ...encodeUint16(value.length), ...value)
+    if (value.length > 0) out.push(kind, ...encodeUint(value.length, 2), ...value)
   }
 
   // The small fields come first, so they always fit.
   appendField(FIELD_TYPES.flags, [[encodeFlags(metadata)]])
   appendField(FIELD_TYPES.version, [[...new TextEncoder().encode(version).subarray(0, MAX_VERSION_BYTES)]])
-  appendField(FIELD_TYPES.bfdPort, [encodeUint16(bfdPort)])
+  appendField(FIELD_TYPES.bfdPort, [encodeUint(bfdPort, 2)])
   appendField(FIELD_TYPES.instanceId, [[...decodeHex(instanceId)]])
-  if (mtu > 0) appendField(FIELD_TYPES.mtu, [encodeUint16(mtu)])
+  if (mtu > 0) appendField(FIELD_TYPES.mtu, [encodeUint(mtu, 2)])
   if (failback) appendField(FIELD_TYPES.failback, [encodeFailbackState(failback)])
   if (metadata.prefersReady) appendField(FIELD_TYPES.prefersReady, [[1]])
   if (metadata.electsPerAddress) appendField(FIELD_TYPES.electsPerAddress, [[1]])
   if (lastResort) appendField(FIELD_TYPES.lastResort, [[encodeLastResortFlags(lastResort)]])
-  if (metadata.bootDelayEndMs) appendField(FIELD_TYPES.bootDelayEnd, [encodeTime(metadata.bootDelayEndMs)])
-  if (metadata.waitedBootTimeMs) appendField(FIELD_TYPES.waitedBootTime, [encodeTime(metadata.waitedBootTimeMs)])
+  if (metadata.bootDelayEndMs) appendField(FIELD_TYPES.bootDelayEnd, [encodeUint(metadata.bootDelayEndMs, TIME_BYTES)])
+  if (metadata.waitedBootTimeMs)
+    appendField(FIELD_TYPES.waitedBootTime, [encodeUint(metadata.waitedBootTimeMs, TIME_BYTES)])
 
   appendField(FIELD_TYPES.networks, networks.map(encodeNetwork), MAX_NETWORK_BYTES)
   appendField(
     FIELD_TYPES.liveBgpSessions,
-    [...(metadata.liveBgpSessions ?? [])].map(encodeUint32),
+    [...(metadata.liveBgpSessions ?? [])].map((id) => encodeUint(id, SESSION_ID_BYTES)),
     MAX_LIVE_BGP_SESSIONS * SESSION_ID_BYTES,
   )
-  if (metadata.liveBgpSessions?.size === 0) out.push(FIELD_TYPES.liveBgpSessions, ...encodeUint16(0))
+  if (metadata.liveBgpSessions?.size === 0) out.push(FIELD_TYPES.liveBgpSessions, ...encodeUint(0, 2))
   appendField(FIELD_TYPES.noCarrierInterfaces, encodeNames(noCarrierInterfaces))
   appendField(FIELD_TYPES.missingInterfaces, encodeNames(missingInterfaces))
   appendField(FIELD_TYPES.unusable, (metadata.unusable ?? []).map(encodeUnusable))
@@ -301,7 +302,7 @@ function splitFields(bytes: Uint8Array): ReadonlyMap<number, Uint8Array> | null 
   while (offset < bytes.length) {
     // A field consists of a one-byte type, a two-byte length and the value.
     const valueStart = offset + FIELD_HEADER_BYTES
-    const valueEnd = valueStart + readUint16(bytes, offset + 1)
+    const valueEnd = valueStart + decodeUint(bytes.subarray(offset + 1), 2)
     if (valueEnd > bytes.length) return null
 
     fields.set(bytes[offset] ?? 0, bytes.subarray(valueStart, valueEnd))
@@ -318,7 +319,9 @@ function parseFields(bytes: Uint8Array): SpeakerMetadata | null {
   const getField = (kind: keyof typeof FIELD_TYPES) => fields.get(FIELD_TYPES[kind]) ?? new Uint8Array()
   const flags = getField('flags')[0] ?? 0
   const [lastResortFlags] = getField('lastResort')
-  const sessionIds = splitIntoChunks(getField('liveBgpSessions'), SESSION_ID_BYTES).map((id) => readUint32(id, 0))
+  const sessionIds = splitIntoChunks(getField('liveBgpSessions'), SESSION_ID_BYTES).map((id) =>
+    decodeUint(id, SESSION_ID_BYTES),
+  )
 
   return {
     announces: (flags & FLAG_ANNOUNCES) !== 0,
@@ -329,7 +332,7 @@ function parseFields(bytes: Uint8Array): SpeakerMetadata | null {
     ...((flags & FLAG_FORWARDS_CONNECTIONS) !== 0 && { forwardsConnections: true }),
     ...(getField('forwarding').length > 0 && { forwarding: decodeForwardingMetadata(getField('forwarding')) }),
     version: decodeText(getField('version')).replaceAll(/[^\w.+-]/g, ''),
-    bfdPort: decodeUint16Field(getField('bfdPort')),
+    bfdPort: decodeUint(getField('bfdPort'), 2),
     instanceId: encodeHex(getField('instanceId')),
     healthChecks: decodeHealthCheckResults(getField('healthChecks')),
     missingInterfaces: decodeNames(getField('missingInterfaces')),
@@ -337,7 +340,7 @@ function parseFields(bytes: Uint8Array): SpeakerMetadata | null {
     ...(getField('unusable').length > 0 && { unusable: decodeUnusable(getField('unusable')) }),
     networks: decodeNetworks(getField('networks').subarray(0, MAX_NETWORK_BYTES)),
     macs: splitIntoChunks(getField('macs'), MAC_BYTES).map(formatMac),
-    mtu: decodeUint16Field(getField('mtu')),
+    mtu: decodeUint(getField('mtu'), 2),
     ...(getField('failback').length >= FAILBACK_BYTES && { failback: decodeFailbackState(getField('failback')) }),
     ...(getField('prefersReady')[0] === 1 && { prefersReady: true }),
     ...(getField('electsPerAddress')[0] === 1 && { electsPerAddress: true }),
@@ -350,9 +353,11 @@ function parseFields(bytes: Uint8Array): SpeakerMetadata | null {
       },
     }),
     ...(getField('reachableGateways').length > 0 && { reachableGateways: decodeNames(getField('reachableGateways')) }),
-    ...(getField('bootDelayEnd').length >= TIME_BYTES && { bootDelayEndMs: decodeTime(getField('bootDelayEnd')) }),
+    ...(getField('bootDelayEnd').length >= TIME_BYTES && {
+      bootDelayEndMs: decodeUint(getField('bootDelayEnd'), TIME_BYTES),
+    }),
     ...(getField('waitedBootTime').length >= TIME_BYTES && {
-      waitedBootTimeMs: decodeTime(getField('waitedBootTime')),
+      waitedBootTimeMs: decodeUint(getField('waitedBootTime'), TIME_BYTES),
     }),
   }
 }
@@ -372,21 +377,11 @@ function encodeLastResortFlags({ isNotReady, hasExcludeLabel }: LastResortState)
 }
 
 function encodeFailbackState({ holdDown, epoch }: FailbackState): number[] {
-  return [holdDown ? 1 : 0, ...encodeUint32(epoch)]
+  return [holdDown ? 1 : 0, ...encodeUint(epoch, 4)]
 }
 
 function decodeFailbackState(bytes: Uint8Array): FailbackState {
-  return { holdDown: bytes[0] === 1, epoch: readUint32(bytes, 1) }
-}
-
-function encodeTime(timeMs: number): number[] {
-  const bytes = Buffer.alloc(TIME_BYTES)
-  bytes.writeUIntBE(timeMs, 0, TIME_BYTES)
-  return [...bytes]
-}
-
-function decodeTime(bytes: Uint8Array): number {
-  return Buffer.from(bytes).readUIntBE(0, TIME_BYTES)
+  return { holdDown: bytes[0] === 1, epoch: decodeUint(bytes.subarray(1), 4) }
 }
 
 function encodeNames(names: ReadonlySet<string>): number[][] {
@@ -476,26 +471,16 @@ function splitIntoChunks(bytes: Uint8Array, size: number): Uint8Array[] {
   return Array.from({ length: count }, (_, index) => bytes.subarray(index * size, (index + 1) * size))
 }
 
-/** Encodes the lowest 16 bits of a number in network byte order. */
-function encodeUint16(value: number): number[] {
-  return [(value >> 8) & 0xff, value & 0xff]
+/** Encodes the lowest `length` bytes of a number in network byte order. */
+function encodeUint(value: number, length: number): number[] {
+  const bytes = Buffer.alloc(length)
+  bytes.writeUIntBE(value % 256 ** length, 0, length)
+  return [...bytes]
 }
 
-function encodeUint32(value: number): number[] {
-  return [...encodeUint16(value >>> 16), ...encodeUint16(value)]
-}
-
-/** Returns 0 if the field is missing or too short. */
-function decodeUint16Field(field: Uint8Array): number {
-  return field.length < 2 ? 0 : readUint16(field, 0)
-}
-
-function readUint16(bytes: Uint8Array, offset: number): number {
-  return ((bytes[offset] ?? 0) << 8) | (bytes[offset + 1] ?? 0)
-}
-
-function readUint32(bytes: Uint8Array, offset: number): number {
-  return readUint16(bytes, offset) * 0x1_0000 + readUint16(bytes, offset + 2)
+/** Decodes the number in the first `length` bytes. Returns 0 if there are fewer. */
+function decodeUint(bytes: Uint8Array, length: number): number {
+  return bytes.length < length ? 0 : Buffer.from(bytes.buffer, bytes.byteOffset).readUIntBE(0, length)
 }
 
 function decodeText(bytes: Uint8Array): string {
