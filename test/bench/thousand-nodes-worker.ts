@@ -31,7 +31,10 @@ import { StubApiServer } from './stub-api-server.ts'
 export type CpuComparison = Readonly<{ ms: number; baselineMs: number }>
 /** `writtenMs` is null with BGP, whose peer has no session. */
 export type ThousandNodesResult = Readonly<
-  Record<'rest' | 'service' | 'slice' | 'replaced' | 'replacedMean', CpuComparison> & { workingSetMb: number; writtenMs: number | null }
+  Record<'rest' | 'service' | 'slice' | 'replaced' | 'replacedMean', CpuComparison> & {
+    workingSetMb: number
+    writtenMs: number | null
+  }
 >
 /** How the Services are advertised. */
 export type Protocol = 'Layer 2' | 'BGP'

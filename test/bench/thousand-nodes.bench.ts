@@ -25,7 +25,8 @@ export async function bench(): Promise<readonly Measurement[]> {
 
 async function measure(launcher: string, protocol: Protocol): Promise<readonly Measurement[]> {
   const output = await runScriptInSandbox([join(import.meta.dirname, 'thousand-nodes-worker.ts'), launcher, protocol])
-  const { rest, service, slice, replaced, replacedMean, workingSetMb, writtenMs }: ThousandNodesResult = JSON.parse(output)
+  const { rest, service, slice, replaced, replacedMean, workingSetMb, writtenMs }: ThousandNodesResult =
+    JSON.parse(output)
 
   const prefix = `1,000 nodes, ${protocol}`
   const bounds = BOUNDS[protocol]

@@ -215,6 +215,7 @@ const NAMES_PER_UNUSABLE_INTERFACE = 3
 export function encodeSpeakerMetadata(metadata: SpeakerMetadata): Uint8Array {
   const { version, bfdPort, instanceId, healthChecks, missingInterfaces, macs, mtu } = metadata
   const { noCarrierInterfaces, networks, failback, lastResort, reachableGateways } = metadata
+  const { bootDelayEndMs, waitedBootTimeMs } = metadata
 
   const out = [...HEADER]
   /** Appends a field with as many of the entries as fit. An empty field is omitted. */
@@ -238,9 +239,8 @@ export function encodeSpeakerMetadata(metadata: SpeakerMetadata): Uint8Array {
   if (metadata.prefersReady) appendField(FIELD_TYPES.prefersReady, [[1]])
   if (metadata.electsPerAddress) appendField(FIELD_TYPES.electsPerAddress, [[1]])
   if (lastResort) appendField(FIELD_TYPES.lastResort, [[encodeLastResortFlags(lastResort)]])
-  if (metadata.bootDelayEndMs) appendField(FIELD_TYPES.bootDelayEnd, [encodeUint(metadata.bootDelayEndMs, TIME_BYTES)])
-  if (metadata.waitedBootTimeMs)
-    appendField(FIELD_TYPES.waitedBootTime, [encodeUint(metadata.waitedBootTimeMs, TIME_BYTES)])
+  if (bootDelayEndMs) appendField(FIELD_TYPES.bootDelayEnd, [encodeUint(bootDelayEndMs, TIME_BYTES)])
+  if (waitedBootTimeMs) appendField(FIELD_TYPES.waitedBootTime, [encodeUint(waitedBootTimeMs, TIME_BYTES)])
 
   appendField(FIELD_TYPES.networks, networks.map(encodeNetwork), MAX_NETWORK_BYTES)
   appendField(

@@ -16,7 +16,6 @@ import { readFileIfExists } from './read-file-if-exists.ts'
 import { run, SEARCH_PATH } from './run-command.ts'
 import { createRunDirectory, removeRunDirectory } from './run-directory.ts'
 
-
 /** Maps each required command to its Debian package. */
 const TOOLS = { ip: 'iproute2', nft: 'nftables', unshare: 'util-linux', setpriv: 'util-linux', mount: 'mount' }
 const DIRECTORY_ENV = 'METALLB_LAB_DIRECTORY'

@@ -98,6 +98,8 @@ async function addSecondLinks(fixture: FailoverFixture, prefix: string): Promise
   await runIpBatch(SECOND, [bridge, 'link set member master lan up', 'link set lan up'])
 }
 
+const changeBridgeMember = (change: string) => () => runIpBatch(SECOND, [`link set member ${change}`])
+
 for (const { description, prefix, interfaces } of [
   { description: 'the advertisement names', prefix: 'named', interfaces: ['lan'] },
   { description: "is in the pool's subnet", prefix: 'numbered', interfaces: [] },
@@ -111,7 +113,6 @@ for (const { description, prefix, interfaces } of [
     await fixture.startAll()
 
     const toggleLink = (state: 'up' | 'down') => () => fixture.setLinkState(`${prefix}1`, state)
-    const changeBridgeMember = (change: string) => () => runIpBatch(SECOND, [`link set member ${change}`])
     for (const { owner, successor, breakLink, restoreLink } of [
       { owner: FIRST, successor: SECOND, breakLink: toggleLink('down'), restoreLink: toggleLink('up') },
       {
