@@ -6,8 +6,8 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { FLEET_DEMO_STEPS } from '../../demo/fleet/scenario.ts'
+import { DemoProcess, parseStepResults, waitForCondition } from '../framework/demo-process.ts'
 import { mention } from '../framework/mention.ts'
-import { DemoProcess, parseStepResults, waitForCondition } from '../framework/netns/demo-process.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
 const DEMO = 'demo/fleet/demo.ts'

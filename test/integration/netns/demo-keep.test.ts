@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { DEMO_STEPS, ROOTLESS_DEMO_STEPS } from '../../../demo/scenario.ts'
-import { DemoProcess, parseStepResults } from '../../framework/netns/demo-process.ts'
+import { DemoProcess, parseStepResults } from '../../framework/demo-process.ts'
 import { run } from '../../framework/netns/run-command.ts'
 import { getRunId } from '../../framework/netns/run-directory.ts'
 

@@ -5,8 +5,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { DEMO_STEPS } from '../../../demo/scenario.ts'
+import { assertDemoFailsAtStep, DemoProcess } from '../../framework/demo-process.ts'
 import { mention } from '../../framework/mention.ts'
-import { assertDemoFailsAtStep, DemoProcess } from '../../framework/netns/demo-process.ts'
 
 const DISABLED_COMPONENTS: Readonly<{ component: string; step: string; message: RegExp }>[] = [
   {

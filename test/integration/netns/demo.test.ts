@@ -12,7 +12,7 @@ import {
   DemoProcess,
   parseStepResults,
   waitForCondition,
-} from '../../framework/netns/demo-process.ts'
+} from '../../framework/demo-process.ts'
 import { DROP_CAPABILITIES } from '../../framework/netns/sandbox.ts'
 
 /**

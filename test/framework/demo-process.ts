@@ -7,15 +7,15 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after } from 'node:test'
-import { DETECTOR_GRACE_MS } from '../../../src/speaker/membership/config.ts'
-import { mention } from '../mention.ts'
-import { pollUntil } from './poll.ts'
-import { getRunId } from './run-directory.ts'
+import { DETECTOR_GRACE_MS } from '../../src/speaker/membership/config.ts'
+import { mention } from './mention.ts'
+import { pollUntil } from './netns/poll.ts'
+import { getRunId } from './netns/run-directory.ts'
 
 type Scenario = readonly Readonly<{ name: string }>[]
 export type DemoLaunchOptions = Readonly<{ wrapper?: readonly string[]; env?: NodeJS.ProcessEnv }>
 
-const ROOT = join(import.meta.dirname, '../../..')
+const ROOT = join(import.meta.dirname, '../..')
 
 export class DemoProcess {
   readonly child: ChildProcess
