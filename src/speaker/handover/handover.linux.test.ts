@@ -15,6 +15,7 @@ import type { ObjectSource } from '../../lib/kube-object.ts'
 import { createLog } from '../../lib/log.ts'
 import { ReadinessChecks } from '../../server/readiness.ts'
 import { prepareRunDirectory } from '../../server/run-directory.ts'
+import { formatMemberTables } from '../membership/memberlist-debug.ts'
 import { Handover, replyForSuccessor } from './handover.ts'
 import type { RolloutState } from './rollout.ts'
 
@@ -67,7 +68,11 @@ function createPod(t: TestContext, port: number, state: RolloutState | null) {
     finishList: listed.resolve,
     stop: stopped.resolve,
     readRollout,
-    hasStarted: () => exposed.adminHandlers !== null,
+    /** Does what the startup probe's command does with the response, as it arrives in JSON. */
+    hasStarted() {
+      const response = JSON.stringify(exposed.adminHandlers?.members())
+      return response !== undefined && typeof formatMemberTables(JSON.parse(response)) === 'string'
+    },
     async standBy() {
       const result = await handover.standBy(source, readRollout)
       pod.hasTakenOver = result !== null
