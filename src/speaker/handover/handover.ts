@@ -12,6 +12,7 @@ import type { DaemonContext } from '../../daemon/lifecycle.ts'
 import { awaitWithTimeout, type Clock, sleep } from '../../lib/clock.ts'
 import type { ObjectSource, ObjectWatchListener } from '../../lib/kube-object.ts'
 import type { SocketAddress } from '../../net/socket-interfaces.ts'
+import type { MembersResponse } from '../membership/memberlist-debug.ts'
 import type { RolloutState } from './rollout.ts'
 
 const LOOPBACK = '127.0.0.1'
@@ -28,6 +29,8 @@ const MAX_REPLY_MS = 10_000
 const POLL_INTERVAL_MS = 1000
 /** How long the updated speakers on other nodes must stay ready if they have no valid ConfigurationState. */
 const PROBATION_MS = 45_000
+/** The response from which the startup probe, `speaker --memberlist-debug`, prints its tables. */
+const NO_MEMBERS: MembersResponse = { memberlistEnabled: true, settings: null, members: [], leaders: [] }
 
 type HandoverDaemon = Pick<DaemonContext, 'clock' | 'directory' | 'exposed' | 'readiness' | 'log' | 'stopped'>
 
@@ -135,7 +138,7 @@ export class Handover {
           state: getEmptyResponse,
           plan: getEmptyResponse,
           peers: getEmptyResponse,
-          members: getEmptyResponse,
+          members: () => NO_MEMBERS,
           history: getEmptyResponse,
         }
         readiness.markReady('objects')
