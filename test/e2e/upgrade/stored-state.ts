@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Makes a version store each of its formats in the API server, and reads them back. docs/dev/upgrades.md lists them. */
+/** Makes a version store each of its formats in the API server, and reads them back. docs/dev/testing.md lists them. */
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { gunzipSync } from 'node:zlib'
