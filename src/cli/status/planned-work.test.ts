@@ -11,6 +11,7 @@ import {
   readClusterStatus,
 } from '../../../test/framework/fake/diagnosed-cluster.ts'
 import { buildCordonedDuringDrainCondition, UNDRAINED_CONDITION } from '../../findings/drain-report.ts'
+import { createFinding } from '../../findings/finding.ts'
 import { ADDRESS_ASSIGNED_CONDITION } from '../../ipam/service-status.ts'
 import {
   BGP_SESSION_STATES,
@@ -228,6 +229,15 @@ const CASES: readonly Readonly<{
     name: 'a speaker that never becomes ready',
     arrange: (fixture) => fixture.putPod('speaker-2', { age: 30, isReady: false }),
     expected: ['warning speakerNotReady'],
+  },
+  {
+    name: 'a speaker that the controller has marked as not ready',
+    arrange(fixture) {
+      fixture.putPod('speaker-2', { isReady: false })
+      const findings = [createFinding('podsMarked', 'Node node-2 is silent.', { concerns: ['Node node-2'] })]
+      publishReport(fixture.context, { findings: [{ topic: 'deadNodes', findings }] })
+    },
+    expected: ['warning podsMarked'],
   },
   {
     name: 'a speaker that has just been restarted after a crash',

@@ -123,8 +123,8 @@ test('a Pod is marked only once if its kubelet is alive behind a new firewall', 
 })
 
 // Kubernetes replaces a DaemonSet's outdated Pod as soon as it is not ready, regardless of maxUnavailable.
-test('a speaker is not marked while a newer revision fails on another node', async () => {
-  const { cluster, clock, impose, listMarks, listMarked } = await start()
+test('a speaker is not marked while a newer revision fails on another node, and a finding says so', async () => {
+  const { cluster, clock, impose, listMarks, listMarked, listFindings } = await start()
   const updated = cluster.getPod('speaker-node3')
   updated.revision = 2
   cluster.setReady(updated, 'ContainersNotReady')
@@ -132,10 +132,12 @@ test('a speaker is not marked while a newer revision fails on another node', asy
   impose(['node2 is cut off'])
   await clock.advance(5000)
   assert.deepEqual(listMarks(), [])
+  assert.deepEqual(listFindings(), ['podMarkingBlocked Node node2'])
 
   cluster.setReady(updated, true)
   await clock.advance(2000)
   assert.deepEqual(listMarked('web'), ['web-on-node2'])
+  assert.deepEqual(listFindings(), ['podsMarked Node node2'])
 })
 
 test("a dead node's Pods are marked although its speaker's Pod changes during the second opinion", async () => {
