@@ -63,7 +63,7 @@ const ENTRIES = {
   duplicateNodeAddress: { severity: 'warning' },
   nodeDrained: { severity: 'note', causedOnSameObjectBy: ['undrainForgotten'] },
   speakerMissing: { causedBy: ['speakersForbidden'] },
-  speakerNotReady: { severity: 'warning', causedBy: ACCESS_PROBLEM_CODES },
+  speakerNotReady: { severity: 'warning', causedBy: ACCESS_PROBLEM_CODES, causedOnSameObjectBy: ['podsMarked'] },
   takeOverStalled: { severity: 'warning', mergeBy: 'cause' },
   speakerConfigInvalid: { severity: 'error' },
   controllerNotReady: { severity: 'warning' },

@@ -16,6 +16,8 @@ export type NodeState = {
   roundsUntilCheck: number
   /** `refuted` means that the node is still silent, but its kubelet has removed the speaker's mark, and so is alive. */
   verdict: 'none' | 'dead' | 'refuted'
+  /** Whether the node's silence is confirmed, but a failing rollout of the speakers forbids the marks. */
+  isHeldBack?: boolean
 }
 
 const SUSPECT_ROUNDS = 3
@@ -47,6 +49,7 @@ export function recordRound(states: Map<string, NodeState>, results: ReadonlyMap
     state.roundsUntilCheck = result === 'open' && state.result !== 'open' ? 0 : state.roundsUntilCheck - 1
     state.silentRounds = result === 'timeout' && hasHalfAnswered ? state.silentRounds + 1 : 0
     state.result = result
+    if (result !== 'timeout') state.isHeldBack = false
 
     // A node that refuses the probe may have rebooted. Only its kubelet knows which Pods still run, and removes the marks.
     if (result === 'refused' || (result === 'open' && state.verdict === 'refuted')) state.verdict = 'none'
@@ -61,11 +64,16 @@ export function isSuspect({ isVerified, silentRounds, verdict }: NodeState): boo
 
 /** Returns the findings about the nodes that are dead, and about those whose death would go unnoticed. */
 export function listFindings(states: ReadonlyMap<string, NodeState>): readonly ControllerFinding[] {
-  return [...states].flatMap(([node, { verdict, failedChecks, result }]) => {
+  return [...states].flatMap(([node, { verdict, isHeldBack, failedChecks, result }]) => {
     const concerns = [`Node ${node}` as const]
     if (verdict === 'dead') {
-      const message = `node ${node} is silent, so its Pods are marked as not ready where another node serves their Services`
-      return createFinding('podsMarked', message, { concerns })
+      const message = `Node ${node} is silent, so its Pods are marked as not ready where another node serves their Services.`
+      return createFinding('podsMarked', message, { concerns, fix: "Check the node's power and its network." })
+    }
+    if (isHeldBack) {
+      const message = `Node ${node} is silent, but its Pods are not marked, because a newer speaker Pod is not ready.`
+      const fix = "Check the node's power and its network. Then finish or roll back the rollout of the speakers."
+      return createFinding('podMarkingBlocked', message, { concerns, fix })
     }
     if (failedChecks < MIN_FAILED_CHECKS) return []
 
@@ -73,7 +81,7 @@ export function listFindings(states: ReadonlyMap<string, NodeState>): readonly C
       result === 'open'
         ? "the API server cannot reach its speaker's HTTPS port"
         : "the controller cannot reach its speaker's memberlist port over TCP"
-    const message = `the Pods of node ${node} might not be marked if it dies: ${cause}`
+    const message = `The Pods of node ${node} might not be marked if it dies: ${cause}.`
     const fix = 'Allow this connection in the firewalls and NetworkPolicies.'
     return createFinding('podMarkingBlocked', message, { concerns, fix })
   })

@@ -132,7 +132,8 @@ export class NodeWatcher {
       if (!isConfirmed || !this.#isSilent(node)) return
 
       // Kubernetes replaces an outdated speaker as soon as it is not ready, so a mark would spread a failing version.
-      if (pods.some((pod) => isNewerRevisionUnready(pod, speakers))) return
+      state.isHeldBack = pods.some((pod) => isNewerRevisionUnready(pod, speakers))
+      if (state.isHeldBack) return
 
       const written = await Promise.all(pods.filter(isReady).map((pod) => this.#write(pod, marked)))
       if (written.every(Boolean)) state.verdict = 'dead'
