@@ -11,7 +11,7 @@ import { join } from 'node:path'
 import { after, before, type TestContext, test } from 'node:test'
 import * as v from 'valibot'
 import { AddressMove } from '../../../../src/findings/address-move.ts'
-import { buildShellEnv } from '../../../framework/apiserver/kubectl.ts'
+import { buildShellEnv, runKubectl } from '../../../framework/apiserver/kubectl.ts'
 import { getNestedField } from '../../../framework/apiserver/nested-field.ts'
 import { MemberlistFixture, type NodeName } from '../../../framework/apiserver/speaker-memberlist-fixture.ts'
 import { waitForObjects } from '../../../framework/apiserver/wait-for-objects.ts'
@@ -47,6 +47,9 @@ function runShell(command: string): string {
   return spawnSync('bash', ['-c', `exec 2>&1; ${command}`], { env, encoding: 'utf8' }).stdout
 }
 
+/** This must not block, because the time in which this process records no reply would count as a gap. */
+const annotateNode = (annotation: string) => runKubectl(fixture, 'annotate', 'node', 'node-1', annotation)
+
 const readLastMove = async (node: NodeName) =>
   getNestedField(await fixture.waitForL2Status('web', node), 'status', 'lastMove')
 
@@ -79,8 +82,8 @@ test('a first announcement is no move', async () => {
 })
 
 test('a drain and an undrain are recorded without a gap', async (t) => {
-  await assertMove(t, 'node-2', 'drained', () => runShell('kubectl annotate node node-1 metallb.io/drain='))
-  await assertMove(t, 'node-1', 'failback', () => runShell('kubectl annotate node node-1 metallb.io/drain-'))
+  await assertMove(t, 'node-2', 'drained', () => annotateNode('metallb.io/drain='))
+  await assertMove(t, 'node-1', 'failback', () => annotateNode('metallb.io/drain-'))
 })
 
 test('a deleted speaker Pod and its replacement are recorded without a gap', async (t) => {

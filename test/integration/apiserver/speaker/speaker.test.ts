@@ -198,11 +198,19 @@ async function readMarks(): Promise<boolean[]> {
   return items.map(({ status }) => parseConfigurationState({ status }).hasStopped)
 }
 
+const listStates = async () => (await server.client.list(STATES)).items
+const hasReported = async () =>
+  (await listStates()).some((state) => getNestedField(state, 'status', 'result') === 'Valid')
 const isUnmarked = async () => (await readMarks()).join() === 'false'
 
 test('a speaker marks its ConfigurationState as it stops, and the next speaker removes the mark', async () => {
+  // A speaker that has never reported sets no mark, so the state of an earlier test must not pass for its report.
+  for (const { metadata } of await listStates()) {
+    await server.client.delete(buildMetallbObject('ConfigurationState', String(getNestedField(metadata, 'name')), {}))
+  }
+
   const speaker = await startSpeaker()
-  await waitUntil(isUnmarked, 'the speaker reports its state')
+  await waitUntil(hasReported, 'the speaker reports its state')
 
   await speaker.stop()
   assert.deepEqual(await readMarks(), [true])
