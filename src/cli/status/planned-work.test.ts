@@ -240,6 +240,15 @@ const CASES: readonly Readonly<{
     expected: ['warning podsMarked'],
   },
   {
+    name: 'a speaker that never becomes ready, while the Pods of another node are marked',
+    arrange(fixture) {
+      fixture.putPod('speaker-2', { isReady: false })
+      const findings = [createFinding('podsMarked', 'Node node-1 is silent.', { concerns: ['Node node-1'] })]
+      publishReport(fixture.context, { findings: [{ topic: 'deadNodes', findings }] })
+    },
+    expected: ['warning podsMarked', 'warning speakerNotReady'],
+  },
+  {
     name: 'a speaker that has just been restarted after a crash',
     arrange(fixture) {
       const lastState = { terminated: { exitCode: 1, reason: 'Error', finishedAt: fixture.ago(11) } }
