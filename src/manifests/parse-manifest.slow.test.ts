@@ -24,3 +24,16 @@ test('parseManifestFile applies the limit on tokens to each item of a List', () 
 
   assert.deepEqual([entries.length, problems], [1100, []])
 })
+
+test('parseManifestFile refuses the rest of a file that has far more documents than objects would fit into it', () => {
+  const { entries, problems, broken } = parseText(`${'a\n---\n'.repeat(10_000)}${SERVICE}`)
+
+  assert.deepEqual([entries, broken], [[], true])
+  assert.partialDeepStrictEqual(problems, [{ severity: 'error', code: 'tooLarge', line: 20_001 }])
+})
+
+test('parseManifestFile reads any number of the shortest objects', () => {
+  const { entries, problems } = parseText('{apiVersion: v1,kind: Node,metadata: {name: a}}\n---\n'.repeat(10_001))
+
+  assert.deepEqual([entries.length, problems], [10_001, []])
+})
