@@ -3,7 +3,14 @@ import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { test } from 'node:test'
 import { buildRatio, type Measurement, median } from './measurement.ts'
-import { exceedsThreshold, formatReport, mergeRuns, shouldRerun, updateResultsTable } from './report.ts'
+import {
+  exceedsThreshold,
+  formatReport,
+  mergeRuns,
+  shouldRerun,
+  updateResultsCsv,
+  updateResultsPage,
+} from './report.ts'
 
 const buildMeasurement = (value: number, threshold: number | null): Measurement => ({
   name: 'memory',
@@ -50,32 +57,42 @@ test('the benchmark report marks failed measurements and ends with the summary l
   )
 })
 
-const buildDocument = (...rows: readonly string[]) =>
-  ['| figure | measured | bound | conditions |', '|---|---|---|---|', ...rows, '', '| memory | by hand |', ''].join(
-    '\n',
-  )
+const HEAP = { ...buildMeasurement(3, null), name: 'heap', note: 'median of 3 runs' }
 
-function recordRun(document: string, measurements: readonly Measurement[]): string {
-  const run = { date: '2026-01-02', commit: 'abc', machine: '2 cores', measurements }
-  return updateResultsTable(document, run, 'make bench')
-}
+test('updateResultsPage replaces the row of a figure, adds none, and keeps all other text', () => {
+  const page = ['| memory | 1 MB | – |', '| memory at rest | 2 MB | – |', '', 'memory | text', '']
 
-test('updateResultsTable replaces the row of a figure, appends a new one, and keeps all other text', () => {
-  const other = '| memory at rest | 2 MB | – | earlier |'
-  const heap = { ...buildMeasurement(3, null), name: 'heap', note: 'median of 3 runs' }
-  assert.equal(
-    recordRun(buildDocument('| memory | 1 MB | – | earlier |', other), [heap, buildMeasurement(12.345, 150)]),
-    buildDocument(
-      '| memory | 12.3 MB | ≤ 150 MB | `make bench`, 2026-01-02, abc, 2 cores |',
-      other,
-      '| heap | 3 MB | – | `make bench`, 2026-01-02, abc, 2 cores (median of 3 runs) |',
-    ),
-  )
+  const updated = updateResultsPage(page.join('\n'), [HEAP, buildMeasurement(12.345, 150)])
+
+  assert.deepEqual(updated.split('\n'), page.with(0, '| memory | 12.3 MB | ≤ 150 MB |'))
 })
 
-test('updateResultsTable finds the table of docs/dev/benchmarks.md, which has one row for each figure', () => {
-  const document = readFileSync(new URL('../../docs/dev/benchmarks.md', import.meta.url), 'utf8')
-  assert.equal(recordRun(document, []), document)
+test('updateResultsCsv replaces the row of a figure, appends a new one, and keeps the others', () => {
+  const csv = ['figure,measured', '"memory","1 MB"', '"memory, at rest","2 MB"', '']
+  const measurements = [HEAP, buildMeasurement(12.345, 150)]
+  const run = { date: '2026-01-02', commit: 'abc', machine: '2 cores', measurements }
+
+  assert.deepEqual(updateResultsCsv(csv.join('\n'), run, 'make bench').split('\n'), [
+    'figure,measured',
+    '"memory","12.3 MB","≤ 150 MB","make bench","2026-01-02","abc","2 cores"',
+    '"memory, at rest","2 MB"',
+    '"heap","3 MB (median of 3 runs)","–","make bench","2026-01-02","abc","2 cores"',
+    '',
+  ])
+})
+
+test('each result on the page of the benchmarks is a recorded figure', () => {
+  const [page, csv] = ['md', 'csv'].map((type) =>
+    readFileSync(new URL(`../../docs/dev/benchmarks.${type}`, import.meta.url), 'utf8'),
+  )
+  const tables = page?.split('\n\n').filter((block) => block.startsWith('| figure | measured | bound |')) ?? []
+  const rows = tables.flatMap((table) => table.split('\n').slice(2))
+
+  assert.notEqual(rows.length, 0)
+  assert.deepEqual(
+    rows.filter((row) => !csv?.includes(`\n"${row.slice(2, -2).replaceAll(' | ', '","')}",`)),
+    [],
+  )
 })
 
 const MEDIAN_CASES = [

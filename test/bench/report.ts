@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Formats benchmark measurements for the terminal and for docs/dev/benchmarks.md. */
+/** Formats benchmark measurements for the terminal and for docs/dev/benchmarks.md and its CSV file. */
 import type { Measurement } from './measurement.ts'
 
 /**
@@ -7,8 +7,6 @@ import type { Measurement } from './measurement.ts'
  * hostname.
  */
 export type BenchRun = Readonly<{ date: string; commit: string; machine: string; measurements: readonly Measurement[] }>
-
-const TABLE_HEADER = '| figure | measured | bound | conditions |'
 
 /** Reports whether the measurement exceeds its threshold. */
 export function exceedsThreshold({ value, threshold }: Measurement): boolean {
@@ -76,23 +74,40 @@ export function formatReport(measurements: readonly Measurement[]): string {
 }
 
 /**
- * Returns the text of docs/dev/benchmarks.md with this run of `command` in its table of results. Each figure replaces the
- * row of the same name, or is appended. Throws if the document has no such table.
+ * Returns the text of docs/dev/benchmarks.md with these measurements in the rows that have their names. The page shows
+ * only selected figures, so it gains no row.
  */
-export function updateResultsTable(document: string, run: BenchRun, command: string): string {
-  const lines = document.split('\n')
-  const start = lines.indexOf(TABLE_HEADER)
-  if (start < 0) {
-    throw new Error(`cannot record the run: the document must have a table that starts with ${TABLE_HEADER}`)
+export function updateResultsPage(page: string, measurements: readonly Measurement[]): string {
+  const rows = new Map(
+    measurements.map((measurement) => {
+      const { name } = measurement
+      return [name, `| ${name} | ${formatResult(measurement)} | ${formatThreshold(measurement)} |`]
+    }),
+  )
+
+  return page.replaceAll(/^\| (.+?) \|.*$/gm, (row, name: string) => rows.get(name) ?? row)
+}
+
+/** Returns the text of docs/dev/benchmarks.csv with this run. Each figure replaces the row of its name, or is appended. */
+export function updateResultsCsv(
+  csv: string,
+  { date, commit, machine, measurements }: BenchRun,
+  command: string,
+): string {
+  const lines = csv.trimEnd().split('\n')
+  const rows = new Map(lines.map((line) => [line.split('","')[0]?.slice(1), line]))
+
+  for (const measurement of measurements) {
+    const { name } = measurement
+    const cells = [name, formatResult(measurement), formatThreshold(measurement), command, date, commit, machine]
+    rows.set(name, cells.map((cell) => `"${cell}"`).join(','))
   }
-  const end = lines.indexOf('', start)
-  const rows = new Map(lines.slice(start, end).map((line) => [line.split('|')[1]?.trim(), line]))
-  for (const measurement of run.measurements) {
-    const { name, value, unit, note } = measurement
-    const conditions = `\`${command}\`, ${run.date}, ${run.commit}, ${run.machine}${note ? ` (${note})` : ''}`
-    rows.set(name, `| ${name} | ${formatAmount(value, unit)} | ${formatThreshold(measurement)} | ${conditions} |`)
-  }
-  return lines.toSpliced(start, end - start, ...rows.values()).join('\n')
+  return [...rows.values(), ''].join('\n')
+}
+
+/** Formats the value of a measurement with its note. */
+export function formatResult({ value, unit, note }: Measurement): string {
+  return formatAmount(value, unit) + (note ? ` (${note})` : '')
 }
 
 /** Formats the bound of a measurement, or a dash if it has none. */

@@ -9,7 +9,7 @@ import { createScratchDirectory } from '../framework/apiserver/scratch-directory
 const RUNNER_FILES = ['run.ts', 'bench-scale.ts', 'bench-subprocess.ts', 'describe-run.ts', 'report.ts']
 const BENCHMARK_IMPORTS = "import fs from 'node:fs'\nimport { isRowSelected } from './bench-scale.ts'"
 const RESULTS_DOCUMENT = 'docs/dev/benchmarks.md'
-const TABLE_HEAD = ['| figure | measured | bound | conditions |', '|---|---|---|---|']
+const TABLE_HEAD = ['| figure | measured | bound |', '|---|---|---|']
 
 /** Runs `run.ts --record` in a scratch repository, whose benchmarks are given as the bodies of their functions. */
 function recordBenchmarks(benchmarks: Readonly<Record<string, string>>, rows: readonly string[]) {
@@ -25,6 +25,7 @@ function recordBenchmarks(benchmarks: Readonly<Record<string, string>>, rows: re
   }
   write('package.json', '{"type": "module"}')
   write('bin/git', '#!/bin/sh\n', 0o755) // The runner asks Git for the commit.
+  write('docs/dev/benchmarks.csv', 'figure\n')
   write(RESULTS_DOCUMENT, [...TABLE_HEAD, ...rows, ''].join('\n'))
 
   const env = { PATH: join(root, 'bin') }
@@ -36,7 +37,7 @@ function recordBenchmarks(benchmarks: Readonly<Record<string, string>>, rows: re
 
 const returnFigure = (name: string, value: number) =>
   `return ${JSON.stringify([{ name, value, unit: 'MB', threshold: 10 }])}`
-const formatOldRow = (name: string) => `| ${name} | 9 MB | ≤ 10 MB | earlier |`
+const formatOldRow = (name: string) => `| ${name} | 9 MB | ≤ 10 MB |`
 
 test('the benchmark runner names a crashed benchmark and fails, but prints and records the figures of the others', () => {
   const benchmarks = { a: returnFigure('a', 1), b: "process.kill(process.pid, 'SIGKILL')", c: returnFigure('c', 3) }
@@ -46,10 +47,7 @@ test('the benchmark runner names a crashed benchmark and fails, but prints and r
   assert.match(stdout, /^ +a +1 MB .*\n +c +3 MB /)
   assert.equal(stderr, '✖ b.bench.ts failed with SIGKILL before it reported its figures\n')
   assert.equal(status, 1)
-  assert.deepEqual(
-    rows.map((row) => row.replace(/`make bench`.*/, 'now |')),
-    ['| a | 1 MB | ≤ 10 MB | now |', formatOldRow('b'), '| c | 3 MB | ≤ 10 MB | now |'],
-  )
+  assert.deepEqual(rows, ['| a | 1 MB | ≤ 10 MB |', formatOldRow('b'), '| c | 3 MB | ≤ 10 MB |'])
 })
 
 test('the benchmark runner prints the first run of a benchmark that crashes when it is repeated, but does not record it', () => {

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Implements `make bench`. Runs every *.bench.ts in this directory and exits with status 1 if a measurement exceeds its
- * threshold or a benchmark crashes. `--brief` shortens the measurements, and `--record` updates the table in
- * docs/dev/benchmarks.md. Positional arguments select benchmarks by name, and `--folder` selects another directory under
- * test/. `--rows` selects figures by a regular expression, in a benchmark that can measure them separately. `--once`
- * reports a miss without repeating the measurement.
+ * threshold or a benchmark crashes. `--brief` shortens the measurements, and `--record` updates
+ * docs/dev/benchmarks.md and its CSV file. Positional arguments select benchmarks by name, and `--folder` selects another
+ * directory under test/. `--rows` selects figures by a regular expression, in a benchmark that can measure them
+ * separately. `--once` reports a miss without repeating the measurement.
  */
 import { fork } from 'node:child_process'
 import { globSync, readFileSync, writeFileSync } from 'node:fs'
@@ -14,10 +14,18 @@ import { parseArgs } from 'node:util'
 import { buildBenchEnv } from './bench-scale.ts'
 import { describeRun } from './describe-run.ts'
 import type { Measurement } from './measurement.ts'
-import { exceedsThreshold, formatReport, mergeRuns, shouldRerun, updateResultsTable } from './report.ts'
+import {
+  exceedsThreshold,
+  formatReport,
+  mergeRuns,
+  shouldRerun,
+  updateResultsCsv,
+  updateResultsPage,
+} from './report.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
-const RESULTS_DOCUMENT = join(ROOT, 'docs/dev/benchmarks.md')
+const RESULTS_PAGE = join(ROOT, 'docs/dev/benchmarks.md')
+const RESULTS_CSV = join(ROOT, 'docs/dev/benchmarks.csv')
 
 const { values: flags, positionals: names } = parseArgs({
   options: {
@@ -74,19 +82,25 @@ async function measureWithRetries(file: string): Promise<readonly Measurement[]>
   }
 }
 
-function record(measurements: readonly Measurement[]): void {
-  const command = `make ${flags.folder.replace('/', '-')}${names.length > 0 ? ` BENCH="${names.join(' ')}"` : ''}`
+function record(name: string, measurements: readonly Measurement[]): void {
+  const command = `make ${flags.folder.replace('/', '-')} BENCH=${name}`
   const run = { ...describeRun(initialLoad), measurements }
-  writeFileSync(RESULTS_DOCUMENT, updateResultsTable(readFileSync(RESULTS_DOCUMENT, 'utf8'), run, command))
+
+  writeFileSync(RESULTS_CSV, updateResultsCsv(readFileSync(RESULTS_CSV, 'utf8'), run, command))
+  writeFileSync(RESULTS_PAGE, updateResultsPage(readFileSync(RESULTS_PAGE, 'utf8'), measurements))
 }
 
 const initialLoad = loadavg()[0] ?? 0
 const measurements: Measurement[] = []
 const crashes: string[] = []
 for (const file of globSync('*.bench.ts', { cwd: FOLDER }).toSorted()) {
-  if (names.length > 0 && !names.includes(file.replace('.bench.ts', ''))) continue
+  const name = file.replace('.bench.ts', '')
+  if (names.length > 0 && !names.includes(name)) continue
+
   try {
-    measurements.push(...(await measureWithRetries(file)))
+    const figures = await measureWithRetries(file)
+    measurements.push(...figures)
+    if (flags.record) record(name, figures)
   } catch (error) {
     crashes.push(error instanceof Error ? error.message : String(error))
   }
@@ -95,4 +109,3 @@ for (const file of globSync('*.bench.ts', { cwd: FOLDER }).toSorted()) {
 process.stdout.write(formatReport(measurements))
 for (const crash of crashes) process.stderr.write(`✖ ${crash}\n`)
 if (crashes.length > 0 || measurements.length === 0 || measurements.some(exceedsThreshold)) process.exitCode = 1
-if (flags.record) record(measurements)
