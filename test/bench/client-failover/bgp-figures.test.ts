@@ -123,7 +123,10 @@ const CASES: readonly (Partial<BgpEventResult> & { name: string; variant?: Varia
       name: `rejects more failures after the return with the variant ${variant}`,
       ...buildReturn(99),
       variant,
-      exceeded: ['slow or failed after the return', 'lost UDP queries after the return'],
+      exceeded: [
+        `slow or failed ${variant === 'no-agent' ? 'from unused ports ' : ''}after the return`,
+        'lost UDP queries after the return',
+      ],
     },
   ]),
   { name: 'only reports the failures after a short reboot', ...buildReturn(2), event: 'reboot' },

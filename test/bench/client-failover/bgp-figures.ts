@@ -13,6 +13,7 @@ import { type Measurement, median } from '../measurement.ts'
 import {
   buildDuplicatesFigure,
   buildLostQueriesFigure,
+  buildReturnConnectionFigures,
   buildSlowOrFailedFigure,
   getReturnLimits,
   hasClusterPolicy,
@@ -20,6 +21,7 @@ import {
   markAsReturn,
 } from './outage-figures.ts'
 import type { QueryRecord } from './queries.ts'
+import type { Variant } from './variants.ts'
 
 /** What the client and the routers saw of one event. Times are relative to its start. */
 export type BgpEventResult = Readonly<{
@@ -48,7 +50,8 @@ const MAX_ROUTER_RECOVERY_MS = 8000
 
 /** Returns the figures of one event, with the bounds for the chart's defaults. */
 export function buildBgpFigures(result: BgpEventResult): Measurement[] {
-  return [...buildEventFigures(result), ...buildForEachSeries(result, buildReturnFigures)]
+  const afterReturn = buildForEachSeries(result, (series) => buildReturnFigures(series, 'defaults'))
+  return [...buildEventFigures(result), ...afterReturn]
 }
 
 function buildEventFigures(result: BgpEventResult): Measurement[] {
@@ -73,7 +76,8 @@ export function buildNoAgentBgpFigures(result: BgpEventResult): Measurement[] {
   if (GRACEFUL_RESTART_EVENTS.has(result.event)) return buildBgpFigures(result)
 
   const unbounded = buildEventFigures(result).map((figure) => ({ ...figure, threshold: null }))
-  return [...unbounded, ...buildForEachSeries(result, buildReturnFigures), ...buildControlFigures(result)]
+  const afterReturn = buildForEachSeries(result, (series) => buildReturnFigures(series, 'no-agent'))
+  return [...unbounded, ...afterReturn, ...buildControlFigures(result)]
 }
 
 function buildControlFigures(result: BgpEventResult): Measurement[] {
@@ -126,11 +130,13 @@ function buildConnectionFigures({ event, connections, routeChangesMs, outage }: 
   return [...duringOutage, markAsReturn(afterReturn)]
 }
 
-function buildReturnFigures({ event, connections, queries, outage }: BgpEventResult): Measurement[] {
+function buildReturnFigures({ event, connections, queries, outage }: BgpEventResult, variant: Variant): Measurement[] {
   if (!outage) return []
 
   const limits = getReturnLimits(event, outage.returnMs)
-  return [buildSlowOrFailedFigure(connections, limits), buildLostQueriesFigure(queries, limits)].map(markAsReturn)
+  return [...buildReturnConnectionFigures(connections, limits, variant), buildLostQueriesFigure(queries, limits)].map(
+    markAsReturn,
+  )
 }
 
 function buildOutageFigures({ connections, queries, outage }: BgpEventResult, series: string): Measurement[] {

@@ -43,11 +43,6 @@ const HOLD_MS = 30_000
 const HANG_TIMEOUT_MS = 20_000
 /** A query's socket stays open for this time even after an answer, so that a duplicate is noticed. */
 const QUERY_LISTEN_MS = 5000
-/**
- * The client counts its source ports up from here. The kernel would soon choose a port again, and the packets would then
- * follow the conntrack entry of an earlier connection or query, which may lead to a dead Pod.
- */
-const FIRST_SOURCE_PORT = 1024
 const SESSION_PAUSE_MS = 500
 const RESET_CODES: ReadonlySet<unknown> = new Set(['ECONNRESET', 'ECONNREFUSED', 'EPIPE'])
 
@@ -59,6 +54,8 @@ const {
   nodesByAddress,
 }: ClientSettings = JSON.parse(process.argv[2] ?? '')
 const stop = new AbortController()
+/** Each pair of a Service's address and a source port that a connection has had. The kernel chooses the ports. */
+const usedPorts = new Set<string>()
 
 /** Sends a request and returns its answer. Throws after the timeout, or if the socket has failed. */
 async function sendRequest(socket: Socket, timeoutMs: number): Promise<string> {
@@ -71,11 +68,19 @@ async function sendRequest(socket: Socket, timeoutMs: number): Promise<string> {
 /** Holds the connection if `pauseMs` is set. */
 async function runConnection(
   { name: series, ip: host }: Target,
-  localPort: number,
   pauseMs: number | undefined,
 ): Promise<ConnectionRecord> {
   const record: ConnectionRecord = { series, openedMs: Date.now(), closedMs: 0, latencyMs: null }
-  const socket = connect({ host, port: 80, localPort, noDelay: true })
+  const socket = connect({ host, port: 80, noDelay: true })
+
+  // The socket has its port only after the current tick.
+  setImmediate(() => {
+    if (socket.localPort === undefined) return
+    const key = `${host} ${socket.localPort}`
+    if (usedPorts.has(key)) record.hasReusedPort = true
+    usedPorts.add(key)
+  })
+
   socket.on('error', (error: NodeJS.ErrnoException) => {
     if (RESET_CODES.has(error.code)) record.broken = { kind: 'reset', atMs: Date.now() }
   })
@@ -101,10 +106,10 @@ async function runConnection(
 }
 
 /** Only the status 200 counts as an answer, because a proxy reports a dead backend with another one. */
-async function runHttpRequest({ name: series, ip: host }: Target, localPort: number): Promise<ConnectionRecord> {
+async function runHttpRequest({ name: series, ip: host }: Target): Promise<ConnectionRecord> {
   const openedMs = Date.now()
   const isAnswered = await new Promise<boolean>((resolve) => {
-    const options = { host, localPort, agent: false, signal: AbortSignal.timeout(ANSWER_TIMEOUT_MS) }
+    const options = { host, agent: false, signal: AbortSignal.timeout(ANSWER_TIMEOUT_MS) }
     const request = get(options, (response) => resolve(response.resume().statusCode === 200))
     request.on('error', () => resolve(false))
   })
@@ -113,9 +118,8 @@ async function runHttpRequest({ name: series, ip: host }: Target, localPort: num
   return { series, openedMs, closedMs, latencyMs: isAnswered ? closedMs - openedMs : null }
 }
 
-async function runSession({ ip: host }: Target, sourcePort: number): Promise<SessionRecord> {
+async function runSession({ ip: host }: Target): Promise<SessionRecord> {
   const socket = createSocket('udp4')
-  socket.bind(sourcePort)
   socket.connect(80, host)
   await once(socket, 'connect')
 
@@ -137,9 +141,8 @@ async function runSession({ ip: host }: Target, sourcePort: number): Promise<Ses
   return { isBroken: answers.size !== 1 || isSilent() }
 }
 
-async function runQuery({ name: series, ip: host }: Target, sourcePort: number): Promise<QueryRecord> {
+async function runQuery({ name: series, ip: host }: Target): Promise<QueryRecord> {
   const socket = createSocket('udp4')
-  socket.bind(sourcePort)
   // A connected socket accepts only answers from the Service's address and port.
   socket.connect(80, host)
   await once(socket, 'connect')
@@ -158,9 +161,7 @@ process.on('message', () => stop.abort())
 process.on('disconnect', () => process.exit())
 process.send?.('started')
 
-const sessions = targets
-  .flatMap((target) => Array.from({ length: sessionCount }, () => target))
-  .map((target, index) => runSession(target, FIRST_SOURCE_PORT + index))
+const sessions = targets.flatMap((target) => Array.from({ length: sessionCount }, () => runSession(target)))
 const connections: Promise<ConnectionRecord>[] = []
 const queries: Promise<QueryRecord>[] = []
 const startMs = performance.now()
@@ -168,9 +169,8 @@ for (let tick = 0; !stop.signal.aborted; tick++) {
   const { everyNth, pausesMs } = holding
   const pauseMs = tick % everyNth === 0 ? pausesMs[(tick / everyNth) % pausesMs.length] : undefined
   for (const target of targets) {
-    const port = FIRST_SOURCE_PORT + connections.length
-    connections.push(target.isHttp ? runHttpRequest(target, port) : runConnection(target, port, pauseMs))
-    if (sendsQueries) queries.push(runQuery(target, FIRST_SOURCE_PORT + sessions.length + queries.length))
+    connections.push(target.isHttp ? runHttpRequest(target) : runConnection(target, pauseMs))
+    if (sendsQueries) queries.push(runQuery(target))
   }
   await sleep(Math.max(0, startMs + (tick + 1) * CONNECT_INTERVAL_MS - performance.now()))
 }

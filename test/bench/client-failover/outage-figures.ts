@@ -4,6 +4,7 @@
 import { type ConnectionRecord, countOutcomes, RETURN_WINDOW_MS } from '../../framework/connections/connections.ts'
 import type { Measurement } from '../measurement.ts'
 import { isLost, type QueryRecord } from './queries.ts'
+import { hasAgent, type Variant } from './variants.ts'
 
 /** With the policy Cluster, the share of new connections that may be slow or fail, and of queries that may be lost. */
 export const MAX_OUTAGE_AFFECTED_PERCENT = 5
@@ -50,6 +51,24 @@ export function buildSlowOrFailedFigure(
     threshold,
     note: `${slow + failed} of ${inWindow.length}`,
   }
+}
+
+/**
+ * Returns the same share for a node's return. Without the agent, a connection that reuses a source port may follow an
+ * old conntrack entry to the dead Pod, so the bound then applies only to the others.
+ */
+export function buildReturnConnectionFigures(
+  connections: readonly ConnectionRecord[],
+  limits: OutageLimits,
+  variant: Variant,
+): Measurement[] {
+  if (hasAgent(variant)) return [buildSlowOrFailedFigure(connections, limits)]
+
+  const fromUnusedPorts = connections.filter(({ hasReusedPort }) => !hasReusedPort)
+  return [
+    buildSlowOrFailedFigure(connections, { ...limits, threshold: null }),
+    { ...buildSlowOrFailedFigure(fromUnusedPorts, limits), name: 'slow or failed from unused ports' },
+  ]
 }
 
 /** Returns the share of one series' UDP queries that were lost. */

@@ -33,6 +33,7 @@ const RECORDED_SERIES = join(ROOT, 'docs/dev/power-loss.csv')
 const MAIN_FIGURES = [
   /^idle: memory/,
   /^power-loss: (?:cluster|local)(?:-announcer)?(?:-old-client)?, (?:failed|slow or failed|lost UDP queries)$/,
+  /^power-loss: cluster(?:-announcer)?, slow or failed (?:from unused ports )?after the return$/,
   /^power-loss: the address/,
   /^rollout: open at the start/,
   /^(?:graceful-)?kill: .*reset or hung$/,

@@ -17,6 +17,8 @@ export type ConnectionRecord = {
   series: string
   /** The node that has the connection's conntrack entry, and that of its Pod. The first answer tells them. */
   path?: Readonly<{ ingressNode: string; podNode: string }>
+  /** Set if an earlier connection of the client to this address had the same source port. */
+  hasReusedPort?: true
   openedMs: number
   closedMs: number
   /** Time from the first SYN to the first answer, or null if there was none. */
