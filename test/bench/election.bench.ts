@@ -9,8 +9,8 @@ import { promisify } from 'node:util'
 import type { ElectionCosts } from './election-worker.ts'
 import type { Measurement } from './measurement.ts'
 
-/** The reference workload took 5 s on the machine on which the targets of 0.3 s, 0.5 s and 1.5 s were set. */
-const THRESHOLDS = { death: 0.06, checked: 0.1, start: 0.3 }
+/** The shares of the time for all hashes. A death takes only milliseconds, so its bounds leave room for a garbage collection. */
+const THRESHOLDS = { taken: 0.005, death: 0.01, checked: 0.02, start: 0.3 }
 
 export async function bench(): Promise<Measurement[]> {
   const [plain, checked] = [await measure('plain'), await measure('checked')]
@@ -31,7 +31,7 @@ export async function bench(): Promise<Measurement[]> {
       checked.startMs,
       THRESHOLDS.start,
     ),
-    buildMeasurement('a node dies, until its addresses are taken', plain.takenMs, THRESHOLDS.death / 3),
+    buildMeasurement('a node dies, until its addresses are taken', plain.takenMs, THRESHOLDS.taken),
     buildMeasurement('a node dies, until all is planned', plain.plannedMs, THRESHOLDS.death),
     buildMeasurement('a node dies, until all is planned, with health checks', checked.plannedMs, THRESHOLDS.checked),
   ]

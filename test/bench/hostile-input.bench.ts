@@ -35,8 +35,8 @@ export async function bench(): Promise<readonly Measurement[]> {
     spec: { type: 'LoadBalancer', clusterIPs: ['10.96.0.1'], selector: { app: 'web' }, ports: [{ port: 80 }] },
   })
   return [
-    measure('admission review with an unterminated string of 3 MB', 2, () => parseAdmissionReview(unterminated)),
-    measure('YAML with 100,000 duplicate keys', 20, () => parseYamlDocument('key: value\n'.repeat(MANY))),
+    measure('admission review with an unterminated string of 3 MB', 0.1, () => parseAdmissionReview(unterminated)),
+    measure('YAML with 100,000 duplicate keys', 2, () => parseYamlDocument('key: value\n'.repeat(MANY))),
     measure('10,000 Services, parsed', 0.3, () =>
       buildList(10_000, () => parseService(service, { fillDefaults: false })),
     ),
@@ -118,7 +118,7 @@ function measureLoadConfig(): Measurement[] {
   ]
   return [
     measure('2,000 ranges that span many prefixes', 1, () => loadTestConfig(wide)),
-    measure('100,000 identical and disjoint pool entries', 10, () => large.map((pool) => loadTestConfig(pool))),
+    measure('100,000 identical and disjoint pool entries', 1.5, () => large.map((pool) => loadTestConfig(pool))),
     measure('500 conflicting advertisements', 1, () => loadTestConfig(...conflicting)),
     measure('100 nodes, 40 advertisements and 20 peers, 10 times', 0.2, () =>
       buildList(10, () => loadTestConfig(...ordinary)),
@@ -138,7 +138,7 @@ function measureRib(): Measurement {
     rib.set(`s${at}`, [{ peer: 'p', route: { ...buildRoute('0.0.0.0/0', { communities: [at % 10] }), prefix } }])
   }
   rib.establish('p', EGRESS)
-  return measure('BGP UPDATEs for 100,000 prefixes', 2, () => [...rib.generateUpdates('p')])
+  return measure('BGP UPDATEs for 100,000 prefixes', 0.3, () => [...rib.generateUpdates('p')])
 }
 
 function measureResponderTable(family: string, widthBytes: number): Measurement {

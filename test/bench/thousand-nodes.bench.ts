@@ -12,8 +12,8 @@ import type { Protocol, ThousandNodesResult } from './thousand-nodes-worker.ts'
 
 /** The bounds that differ between the protocols. `service` and `replacement` are ratios. */
 const BOUNDS = {
-  'Layer 2': { service: 3.8, replacement: 652, workingSetMb: 110 },
-  BGP: { service: 5.1, replacement: 600, workingSetMb: 127 },
+  'Layer 2': { service: 3.6, replacement: 450, workingSetMb: 110 },
+  BGP: { service: 4.3, replacement: 390, workingSetMb: 125 },
 } as const satisfies Record<Protocol, object>
 
 export async function bench(): Promise<readonly Measurement[]> {
@@ -35,15 +35,15 @@ async function measure(launcher: string, protocol: Protocol): Promise<readonly M
     buildRatio(
       `${prefix}: an EndpointSlice of a Service without a load balancer changes, against a bare reader`,
       slice,
-      4.7,
+      2.3,
     ),
-    buildRatio(`${prefix}: a second at rest, against 3 nodes`, rest, 2.4),
+    buildRatio(`${prefix}: a second at rest, against 3 nodes`, rest, 2),
     buildRatio(
       `${prefix}: a speaker is replaced, against one event of a bare reader`,
       { ...replaced, baselineMs: slice.baselineMs },
       bounds.replacement,
     ),
-    buildRatio(`${prefix}: a speaker is replaced, 10,000 Services against none`, replaced, 2),
+    buildRatio(`${prefix}: a speaker is replaced, 10,000 Services against none`, replaced, 1.4),
     buildRatio(`${prefix}: the same on average, with the update of all probe targets`, replacedMean, 3),
     {
       name: `${prefix}: speaker with 10,000 Services, working set`,
