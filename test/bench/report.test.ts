@@ -81,16 +81,26 @@ test('updateResultsCsv replaces the row of a figure, appends a new one, and keep
   ])
 })
 
+test('updateResultsPage leaves out a long note', () => {
+  const measurement = { ...HEAP, note: '3, '.repeat(20) }
+
+  assert.equal(updateResultsPage('| heap | 1 MB | – |', [measurement]), '| heap | 3 MB | – |')
+})
+
 test('each result on the page of the benchmarks is a recorded figure', () => {
-  const [page, csv] = ['md', 'csv'].map((type) =>
+  const [page = '', csv = ''] = ['md', 'csv'].map((type) =>
     readFileSync(new URL(`../../docs/dev/benchmarks.${type}`, import.meta.url), 'utf8'),
   )
-  const tables = page?.split('\n\n').filter((block) => block.startsWith('| figure | measured | bound |')) ?? []
+  const tables = page.split('\n\n').filter((block) => block.startsWith('| figure | measured | bound |'))
   const rows = tables.flatMap((table) => table.split('\n').slice(2))
+  const isRecorded = (row: string) => {
+    const [name, result, bound] = row.slice(2, -2).split(' | ')
+    return csv.split('\n').some((line) => line.startsWith(`"${name}","${result}`) && line.includes(`","${bound}",`))
+  }
 
   assert.notEqual(rows.length, 0)
   assert.deepEqual(
-    rows.filter((row) => !csv?.includes(`\n"${row.slice(2, -2).replaceAll(' | ', '","')}",`)),
+    rows.filter((row) => !isRecorded(row)),
     [],
   )
 })

@@ -8,6 +8,9 @@ import type { Measurement } from './measurement.ts'
  */
 export type BenchRun = Readonly<{ date: string; commit: string; machine: string; measurements: readonly Measurement[] }>
 
+/** A longer note, such as the values of all runs, stands only in the CSV file. */
+const MAX_PAGE_NOTE_LENGTH = 50
+
 /** Reports whether the measurement exceeds its threshold. */
 export function exceedsThreshold({ value, threshold }: Measurement): boolean {
   // Do not use `value > …`: a failed measurement (NaN) must also exceed the threshold.
@@ -80,8 +83,9 @@ export function formatReport(measurements: readonly Measurement[]): string {
 export function updateResultsPage(page: string, measurements: readonly Measurement[]): string {
   const rows = new Map(
     measurements.map((measurement) => {
-      const { name } = measurement
-      return [name, `| ${name} | ${formatResult(measurement)} | ${formatThreshold(measurement)} |`]
+      const { name, value, unit, note = '' } = measurement
+      const result = note.length > MAX_PAGE_NOTE_LENGTH ? formatAmount(value, unit) : formatResult(measurement)
+      return [name, `| ${name} | ${result} | ${formatThreshold(measurement)} |`]
     }),
   )
 

@@ -35,6 +35,7 @@ const MAIN_FIGURES = [
   /^power-loss: (?:cluster|local)(?:-announcer)?(?:-old-client)?, (?:failed|slow or failed|lost UDP queries)$/,
   /^power-loss: cluster(?:-announcer)?, slow or failed (?:from unused ports )?after the return$/,
   /^power-loss: the address/,
+  /^power-loss: local, longest time to the reset$/,
   /^rollout: open at the start/,
   /^(?:graceful-)?kill: .*reset or hung$/,
   /^power-loss: (?:address-\w+|loses-replica), slow or failed(?: after the return)?$/,
@@ -105,7 +106,10 @@ function selectByName<Item extends { name: string }>(
 async function runBenchmark(directory: string, options: Options): Promise<number> {
   const [protocol = LAYER2] = options.protocols
   const output = join(OUTPUT_DIRECTORY, protocol.name)
-  const [log, initialLoad] = [createDemoLogger(), loadavg()[0] ?? 0]
+  const log = createDemoLogger()
+  const { date, commit, machine } = describeRun(loadavg()[0] ?? 0)
+  log(`${date}, ${commit}, on ${machine}`)
+
   rmSync(output, { recursive: true, force: true })
   log(`creating the cluster for ${protocol.title}`)
   const cluster = await createBenchCluster(directory, options.iptables ? 'iptables' : 'nftables', protocol.services)
@@ -132,7 +136,7 @@ async function runBenchmark(directory: string, options: Options): Promise<number
     log(`${name}: all figures\n${formatReport(buildVariantFigures(results, name))}`)
   }
   log(`the time series and the logs of the Pods are in ${output}`)
-  if (options.record) recordRun(protocol, results, initialLoad)
+  if (options.record) recordRun(protocol, results)
   return VARIANTS.flatMap(({ name }) => buildVariantFigures(results, name)).some(exceedsThreshold) ? 1 : 0
 }
 
@@ -147,13 +151,11 @@ function savePodLogs({ nodes }: BenchCluster, output: string): void {
   }
 }
 
-function recordRun(protocol: BenchProtocol, results: readonly VariantResult[], initialLoad: number): void {
-  const { date, commit, machine } = describeRun(initialLoad)
+function recordRun(protocol: BenchProtocol, results: readonly VariantResult[]): void {
   const heading = `## The recorded run with ${protocol.title}\n`
   const sections = readFileSync(RECORDED_PAGE, 'utf8').split(/\n(?=## )/)
   const index = sections.findIndex((section) => section.startsWith(heading))
-  sections[index === -1 ? sections.length : index] =
-    `${heading}\n${date}, ${commit}. ${machine}\n\n${formatComparison(results, MAIN_FIGURES)}`
+  sections[index === -1 ? sections.length : index] = `${heading}\n${formatComparison(results, MAIN_FIGURES)}`
   writeFileSync(RECORDED_PAGE, sections.join('\n'))
 
   writeFileSync(join(ROOT, `docs/dev/client-failover-${protocol.name}.csv`), formatComparisonCsv(results))

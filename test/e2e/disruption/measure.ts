@@ -5,21 +5,17 @@
  * docs/dev/benchmarks.md.
  */
 import { readFileSync, writeFileSync } from 'node:fs'
-import { availableParallelism, loadavg } from 'node:os'
 import { findLimitViolations, formatTableRows, replaceResultsTable } from './results-table.ts'
 import { measureFailureScenarios, RESULTS_DOC_PATH } from './sandbox-launcher.ts'
 import { FAILURE_SCENARIOS } from './scenarios.ts'
 
 const API_OUTAGE_SECONDS = 600
 
-const load = (loadavg()[0] ?? 0).toFixed(0)
 const all = await measureFailureScenarios(API_OUTAGE_SECONDS)
 const rows = formatTableRows(FAILURE_SCENARIOS, all)
 const violations = findLimitViolations(FAILURE_SCENARIOS, all)
 process.stdout.write(`${[...rows, ...violations].join('\n')}\n`)
 if (violations.length > 0) process.exitCode = 1
 if (process.argv.includes('--record')) {
-  const date = new Date().toISOString().slice(0, 10)
-  const caption = `Measured on ${date}, on ${availableParallelism()} processors with a load of ${load}.`
-  writeFileSync(RESULTS_DOC_PATH, replaceResultsTable(readFileSync(RESULTS_DOC_PATH, 'utf8'), caption, rows))
+  writeFileSync(RESULTS_DOC_PATH, replaceResultsTable(readFileSync(RESULTS_DOC_PATH, 'utf8'), rows))
 }

@@ -70,12 +70,9 @@ test('isWithinLimit applies a separate ARP limit only to the ARP replies', () =>
 
 test('replaceResultsTable replaces only the table and keeps the rest of the document', () => {
   const doc = 'before\n<!-- measured: begin -->\nold\n<!-- measured: end -->\nafter\n'
-  const next = replaceResultsTable(doc, 'Today.', ['| new |'])
-  assert.match(
-    next,
-    /^before\n<!-- measured: begin -->\nToday\.\n\n\| failure [^]*\| new \|\n<!-- measured: end -->\nafter\n$/,
-  )
-  assert.equal(replaceResultsTable(next, 'Today.', ['| new |']), next)
+  const next = replaceResultsTable(doc, ['| new |'])
+  assert.match(next, /^before\n<!-- measured: begin -->\n\n\| failure [^]*\| new \|\n<!-- measured: end -->\nafter\n$/)
+  assert.equal(replaceResultsTable(next, ['| new |']), next)
 })
 
 test('the check for undocumented failure scenarios reports every scenario if the document is empty', () => {

@@ -78,10 +78,10 @@ function formatLosses({ sent, lost, losses, lossMs }: TrafficImpact): string {
 }
 
 /** Replaces the results table in the Markdown document. Throws if the begin and end markers are missing. */
-export function replaceResultsTable(doc: string, caption: string, rows: readonly string[]): string {
+export function replaceResultsTable(doc: string, rows: readonly string[]): string {
   const [from, to] = [doc.indexOf(BEGIN), doc.indexOf(END)]
   if (from < 0 || to < from) throw new Error(`the document must contain ${BEGIN} and ${END}`)
-  return `${doc.slice(0, from)}${BEGIN}\n${caption}\n\n${TABLE_HEADER}\n${rows.join('\n')}\n${doc.slice(to)}`
+  return `${doc.slice(0, from)}${BEGIN}\n\n${TABLE_HEADER}\n${rows.join('\n')}\n${doc.slice(to)}`
 }
 
 /** Formats the rows of the results table. Only a scenario's first row has its title. */
