@@ -11,7 +11,7 @@ import type { ADDRESS_CONFLICT_CODES } from '../ipam/unallocated-pool-address-us
 import type { ConfigProblemCode } from '../model/config/problem-codes.ts'
 import type { NotAnnouncedStatus } from '../plan/not-announced-reason.ts'
 import type { CodeDescription, CodeDescriptions, Severity } from './code-description.ts'
-import { FEATURE_CODES } from './feature-codes.ts'
+import { FEATURE_CODES, UNREADY_SPEAKER_CAUSES } from './feature-codes.ts'
 
 /** A speaker reports a finding in its ConfigurationState as a condition of type `metallb.io/<code>`. */
 export const CONDITION_TYPE_PREFIX = 'metallb.io/'
@@ -63,7 +63,11 @@ const ENTRIES = {
   duplicateNodeAddress: { severity: 'warning' },
   nodeDrained: { severity: 'note', causedOnSameObjectBy: ['undrainForgotten'] },
   speakerMissing: { causedBy: ['speakersForbidden'] },
-  speakerNotReady: { severity: 'warning', causedBy: ACCESS_PROBLEM_CODES, causedOnSameObjectBy: ['podsMarked'] },
+  speakerNotReady: {
+    severity: 'warning',
+    causedBy: ACCESS_PROBLEM_CODES,
+    causedOnSameObjectBy: UNREADY_SPEAKER_CAUSES,
+  },
   takeOverStalled: { severity: 'warning', mergeBy: 'cause' },
   speakerConfigInvalid: { severity: 'error' },
   controllerNotReady: { severity: 'warning' },

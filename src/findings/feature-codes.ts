@@ -21,3 +21,6 @@ export const FEATURE_CODES = {
   ...DEAD_NODE_CODES,
   ...FLEET_CODES,
 }
+
+/** The features' findings about a node that explain why its speaker is not ready. */
+export const UNREADY_SPEAKER_CAUSES = ['podsMarked'] as const
