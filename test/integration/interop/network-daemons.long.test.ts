@@ -97,7 +97,7 @@ test("the speaker's probes and announcements cost no host an address, route or V
     join(fixture.manifests, 'peer.json'),
     JSON.stringify(buildBgpPeerManifest('router', { myASN: 64512, peerASN: 64513, interface: 'eth0' })),
   )
-  for (const host of [DHCPCD, NETWORKD]) await runIpBatch(host, ['-4 address flush dev eth0'])
+  for (const host of [DHCPCD, NETWORKD]) await fixture.host(host).run(['ip', '-4', 'address', 'flush', 'dev', 'eth0'])
   // The VRRP hosts must be routers. Otherwise keepalived's advertisements would lack the router flag, which deletes
   // routes (RFC 4861 §7.2.5), and the kernel's router solicitations would be mistaken for the speaker's.
   for (const host of [NODE, 'visitor']) await fixture.host(host).run(['sysctl', '-w', 'net.ipv6.conf.all.forwarding=1'])

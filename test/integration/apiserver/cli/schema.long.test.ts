@@ -135,6 +135,7 @@ const INTENDED_DIFFERENCES: readonly RegExp[] = [
   /^ConfigurationState v1beta1 status\.conditions\.0\.lastTransitionTime: \[.*\]: only we refuse it/,
   /^ConfigurationState v1beta1 status\.dataPath\.(?:updateTime|nodes\.0\.oldestProbeTime|results\.0\.probeTime): \[.*\]: only we refuse it/,
   /^GlobalService v1alpha1 status\.lastHeartbeatTime: \[.*\]: only we refuse it/,
+  /^ServiceL2Status v1beta1 status\.lastMove\.time: \[.*\]: only we refuse it/,
   // Duplicate condition types are not detected offline, because this status is never read from a file.
   /^ConfigurationState v1beta1 status\.conditions: .* only the server refuses it: .* Duplicate value/,
 ]
