@@ -17,6 +17,19 @@ test('ControlPlaneSpeaker wins the clients back from a node that starts just as 
   })
 })
 
+test('ControlPlaneSpeaker does not take itself for cut off while its only peer is starting', async () => {
+  await playHistory(CONTROL_PLANE_SIMULATION, {
+    seed: 4901,
+    setup: { ...THREE_NODES, nodeCount: 5 },
+    events: [
+      { fault: 'crash', afterMs: 4397, durationMs: 4467, target: 403, variant: 203 },
+      { fault: 'startWhileCutOff', afterMs: 3315, durationMs: 1413, target: 192, variant: 54 },
+      { fault: 'blackhole', afterMs: 427, durationMs: 4528, target: 356, variant: 232 },
+      { fault: 'blackhole', afterMs: 943, durationMs: 9220, target: 25, variant: 236 },
+    ],
+  })
+})
+
 test('ControlPlaneSpeaker leaves the VIP with the two peers that it meets long after its start', async () => {
   await playHistory(CONTROL_PLANE_SIMULATION, {
     seed: 7000,
