@@ -18,7 +18,7 @@ export type HoldDownState = Readonly<{
   published: FailbackState
   /** The highest epoch that an announcing peer has had. */
   latestEpoch: number
-  /** Whether no peer announced at the last change of the members. */
+  /** Whether no peer was alive at the last change of the members. One that does not announce yet counts too. */
   isAlone: boolean
 }>
 
@@ -69,7 +69,7 @@ export function advanceHoldDown(
   switch (event.type) {
     case 'membersChanged': {
       const latestEpoch = Math.max(state.latestEpoch, ...peerEpochs)
-      const next = { ...state, latestEpoch, isAlone: peerEpochs.length === 0 }
+      const next = { ...state, latestEpoch, isAlone: peers.length === 0 }
 
       // A starting node takes over the state that its crashed predecessor has published. If there is no such state, the
       // node keeps its epoch above the epochs of all peers.
