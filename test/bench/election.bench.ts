@@ -9,7 +9,10 @@ import { promisify } from 'node:util'
 import type { ElectionCosts } from './election-worker.ts'
 import type { Measurement } from './measurement.ts'
 
-/** The shares of the time for all hashes. A death takes only milliseconds, so its bounds leave room for a garbage collection. */
+/**
+ * Each bound is a fraction of the time that computing all election hashes takes. Replanning after a node's death takes
+ * milliseconds, so its bounds allow for a garbage collection.
+ */
 const THRESHOLDS = { taken: 0.005, death: 0.01, checked: 0.02, start: 0.3 }
 
 export async function bench(): Promise<Measurement[]> {

@@ -54,8 +54,9 @@ export function buildSlowOrFailedFigure(
 }
 
 /**
- * Returns the same share for a node's return. Without the agent, a connection that reuses a source port may follow an
- * old conntrack entry to the dead Pod, so the bound then applies only to the others.
+ * Returns the share of new connections that were slow or failed after a node's return. Without the agent, a reused
+ * source port may follow an old conntrack entry to the dead Pod. A second figure then counts only connections from
+ * unused ports, and only that figure has the bound.
  */
 export function buildReturnConnectionFigures(
   connections: readonly ConnectionRecord[],

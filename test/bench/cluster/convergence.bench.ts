@@ -2,7 +2,7 @@
 /**
  * Checks whether status writes delay announcements and allocation. A BGPAdvertisement is created for 2,000 Services on
  * three nodes, and new Services are created while the speakers write their status objects. Rounds alternate with a
- * control, in which those writes are replaced with the load that commit fe8bbcfe caused. If METALLB_BASELINE names the
+ * control, in which those writes are replaced with a fixed load of 80 writes a second. If METALLB_BASELINE names the
  * launcher of another build (`dist/metallb`), that build runs in separate rounds against the same API server.
  */
 import { setTimeout as sleep } from 'node:timers/promises'

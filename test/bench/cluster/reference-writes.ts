@@ -7,9 +7,7 @@ import type { ApiClient } from '../../framework/apiserver/api-client.ts'
 import { buildMetallbObject } from '../../framework/apiserver/object-builders.ts'
 
 const PORT = 9444
-/**
- * The rate at which speakers wrote at commit fe8bbcfe. It must not be derived from the speakers' current rate limit.
- */
+/** The control's fixed rate. It must not be derived from the speakers' current rate limit. */
 export const REFERENCE_WRITES_PER_SECOND = 80
 
 /**
