@@ -12,6 +12,7 @@ export function buildControlPlaneMonitorRules(cluster: ControlPlaneCluster): Mon
     clients: cluster.clients,
     hasDelayedFailback: true,
     findFault: (node) => findFault(cluster, node),
+    hasNetworkFault: (node) => cluster.network.hasFault(node),
     listPendingFailovers: () => listPendingFailovers(cluster),
     // A node without etcd's quorum turns passive, and then announces nothing.
     findFailoverException: () =>

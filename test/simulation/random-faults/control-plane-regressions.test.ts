@@ -30,6 +30,27 @@ test('ControlPlaneSpeaker does not take itself for cut off while its only peer i
   })
 })
 
+test('a blocked gossip port counts as a split brain even if it lasts only during a pause', async () => {
+  const exceptions = new Set<string>()
+  const events = [
+    { fault: 'sigstop', afterMs: 143, durationMs: 1240, target: 218, variant: 190 },
+    { fault: 'carrierLoss', afterMs: 232, durationMs: 7020, target: 158, variant: 112 },
+    { fault: 'sigstop', afterMs: 3630, durationMs: 18_867, target: 158, variant: 59 },
+    { fault: 'sigstop', afterMs: 1500, durationMs: 4931, target: 184, variant: 178 },
+    { fault: 'blockedGossipPort', afterMs: 2955, durationMs: 2909, target: 149, variant: 413 },
+    { fault: 'shutdown', afterMs: 7561, durationMs: 43_258, target: 230, variant: 124 },
+    { fault: 'carrierLoss', afterMs: 1155, durationMs: 39_360, target: 90, variant: 307 },
+  ]
+
+  await playHistory(
+    CONTROL_PLANE_SIMULATION,
+    { seed: 9870, setup: { ...THREE_NODES, nodeCount: 5 }, events },
+    exceptions,
+  )
+
+  assert.ok(exceptions.has('split brain'))
+})
+
 test('ControlPlaneSpeaker leaves the VIP with the two peers that it meets long after its start', async () => {
   await playHistory(CONTROL_PLANE_SIMULATION, {
     seed: 7000,

@@ -19,6 +19,7 @@ export function buildLayer2MonitorRules(cluster: Layer2Cluster): MonitorRules<Ho
     clients: cluster.clients,
     hasDelayedFailback: cluster.setup.failback !== 0,
     findFault: (host) => findFault(cluster, host),
+    hasNetworkFault: (host) => cluster.network.hasFault(host),
     listPendingFailovers: () => listPendingFailovers(cluster),
     findFailoverException: (from) => findFailoverException(cluster, from),
     isHarmful: (move, faults) => isHarmful(cluster, move, faults),

@@ -23,6 +23,8 @@ export type MonitorRules<Node extends Machine> = Readonly<{
   hasDelayedFailback: boolean
   /** Returns the current fault of a machine, or null if it has none. */
   findFault(node: Node): FaultKind | null
+  /** Returns whether the network keeps a machine from a peer. `findFault` does not tell that during a pause. */
+  hasNetworkFault(node: Node): boolean
   listPendingFailovers(): readonly Failover<Node>[]
   /** Returns whether `from` should have kept the address, provided that it has had no fault. */
   isHarmful(move: Move<Node>, faults: FaultLog): boolean
@@ -52,6 +54,8 @@ export class RouterMonitor<Node extends Machine> {
   readonly #deadlines = new Map<string, Timer>()
   /** The machines that have been the only one without an outage, among three or more. */
   readonly #loneSurvivors = new Set<Node>()
+  /** When each machine was last seen with a network fault during a pause of its speaker. */
+  readonly #partitionedInPauseMs = new Map<Node, number>()
 
   constructor(rules: MonitorRules<Node>, context: HistoryContext) {
     this.#rules = rules
@@ -71,8 +75,14 @@ export class RouterMonitor<Node extends Machine> {
   }
 
   #recordFaults(): void {
-    const { machines, findFault } = this.#rules
-    for (const machine of machines) this.#faults.record(machine, findFault(machine))
+    const { machines, findFault, hasNetworkFault } = this.#rules
+    for (const machine of machines) {
+      const fault = findFault(machine)
+      this.#faults.record(machine, fault)
+      if (fault === 'paused' && hasNetworkFault(machine)) {
+        this.#partitionedInPauseMs.set(machine, this.#context.clock.monotonicMs())
+      }
+    }
 
     const failed = machines.filter((machine) => isOutage(findFault(machine)))
     const [survivor, ...others] = machines.filter((machine) => machine.state === 'running' && !failed.includes(machine))
@@ -180,7 +190,8 @@ export class RouterMonitor<Node extends Machine> {
     // A paused speaker finds no peer, so the time after a partition stands still during its pause.
     const pause = findFault('paused', nowMs - SPLIT_BRAIN_MS)
     const isPartitioned = findFault('partitioned', (pause?.beginMs ?? nowMs) - SPLIT_BRAIN_MS) !== undefined
-    if (isPartitioned || this.#rules.haveDifferentKeys?.(from, to)) return 'split brain'
+    const wasPartitionedInPause = pause && (this.#partitionedInPauseMs.get(to) ?? -Infinity) >= pause.beginMs
+    if (isPartitioned || wasPartitionedInPause || this.#rules.haveDifferentKeys?.(from, to)) return 'split brain'
 
     // The last survivor must announce although nobody answers it. A link that returns after the probe looks the same.
     const lastFault = this.#faults.listByMachine(to).findLast(({ kind }) => isOutage(kind))
