@@ -56,3 +56,23 @@ test('BgpSessionCounters remembers the NOTIFICATION that ended a session until t
   counters.recordEnd('failed', { reason: 'connection refused', atMs: 4 })
   assert.equal(counters.lastError?.afterNotification, undefined)
 })
+
+for (const direction of ['received', 'sent']) {
+  test(`BgpSessionCounters remembers a NOTIFICATION that was ${direction} in an attempt, while the peer refuses further ones`, () => {
+    const counters = new BgpSessionCounters()
+    const notification = { type: 'notification', code: 2, subcode: 2, data: new Uint8Array(), reason: '' } as const
+    if (direction === 'received') counters.received(notification)
+    else counters.sent(Uint8Array.of(...new Uint8Array(18), 3))
+
+    counters.recordEnd('failed', { reason: 'bad peer AS', atMs: 1 })
+    assert.equal(counters.lastError?.afterNotification, undefined)
+
+    counters.recordEnd('failed', { reason: 'connection closed', atMs: 2 })
+    counters.recordEnd('failed', { reason: 'connection refused', atMs: 3 })
+    assert.equal(counters.lastError?.afterNotification, 'bad peer AS')
+
+    counters.recordUp()
+    counters.recordEnd('down', { reason: 'connection reset', atMs: 4 })
+    assert.equal(counters.lastError?.afterNotification, undefined)
+  })
+}
