@@ -39,9 +39,12 @@ export class BgpSessionCounters {
   /** Most recent error that ended an Established session. */
   lastDown: TimestampedError | null = null
   readonly #onMessage: BgpMessageObserver | null
-  #wasLastMessageNotification = false
+  /** Whether a NOTIFICATION was received or sent since the last session or attempt ended. */
+  #notification: 'received' | 'sent' | null = null
   /** Why the peer ended the last established session, or '' if it sent no NOTIFICATION. */
   #peerReason = ''
+  /** The reason of the last attempt since then that failed with a NOTIFICATION, or ''. */
+  #attemptReason = ''
 
   constructor(onMessage: BgpMessageObserver | null = null) {
     this.#onMessage = onMessage
@@ -49,6 +52,7 @@ export class BgpSessionCounters {
 
   recordUp(): void {
     this.counters.ups++
+    this.#notification = null
   }
 
   /** Records that an established session went `down`, or that a connection attempt `failed`. */
@@ -56,19 +60,22 @@ export class BgpSessionCounters {
     if (type === 'down') {
       this.counters.downs++
       this.lastDown = error
-      this.#peerReason = this.#wasLastMessageNotification ? error.reason : ''
+      this.#peerReason = this.#notification === 'received' ? error.reason : ''
+      this.#attemptReason = ''
     } else {
       this.counters.failures++
+      if (this.#notification) this.#attemptReason = error.reason
     }
+    this.#notification = null
 
-    // A router that has shut a session down refuses further attempts without repeating why. The reason from its
-    // NOTIFICATION is therefore attached to later errors, unless an error already gives the same reason.
-    const addsPeerReason = this.#peerReason !== '' && this.#peerReason !== error.reason
-    this.lastError = addsPeerReason ? { ...error, afterNotification: this.#peerReason } : error
+    // After a NOTIFICATION, a router refuses further attempts without repeating why. The reason is therefore attached to
+    // later errors, unless an error already gives the same reason.
+    const earlier = [this.#attemptReason, this.#peerReason].find((reason) => reason !== '' && reason !== error.reason)
+    this.lastError = earlier ? { ...error, afterNotification: earlier } : error
   }
 
   received(message: BgpMessage | MalformedMessage): void {
-    this.#wasLastMessageNotification = !('malformed' in message) && message.type === 'notification'
+    if (!('malformed' in message) && message.type === 'notification') this.#notification = 'received'
 
     if ('malformed' in message) this.counters.malformed++
     else this.counters.received[message.type]++
@@ -82,6 +89,7 @@ export class BgpSessionCounters {
     const typeCode = bytes[BGP_TYPE_OFFSET] ?? 0
     const type = MESSAGE_TYPES_BY_CODE[typeCode - 1]
     if (type !== undefined) this.counters.sent[type]++
+    if (type === 'notification') this.#notification ??= 'sent'
     this.#onMessage?.('sent', bytes)
   }
 }
