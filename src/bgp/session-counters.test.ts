@@ -62,12 +62,13 @@ for (const direction of ['received', 'sent']) {
     const counters = new BgpSessionCounters()
     const notification = { type: 'notification', code: 2, subcode: 2, data: new Uint8Array(), reason: '' } as const
     if (direction === 'received') counters.received(notification)
-    else counters.sent(Uint8Array.of(...new Uint8Array(18), 3))
+    else counters.sent(Uint8Array.of(...new Uint8Array(18), 3, 2, 2))
 
     counters.recordEnd('failed', { reason: 'bad peer AS', atMs: 1 })
     assert.equal(counters.lastError?.afterNotification, undefined)
 
-    counters.recordEnd('failed', { reason: 'connection closed', atMs: 2 })
+    counters.sent(Uint8Array.of(...new Uint8Array(18), 3, 6, 6))
+    counters.recordEnd('failed', { reason: 'retrying with more capabilities', atMs: 2 })
     counters.recordEnd('failed', { reason: 'connection refused', atMs: 3 })
     assert.equal(counters.lastError?.afterNotification, 'bad peer AS')
 

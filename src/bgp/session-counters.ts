@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Counts the messages and state changes of a BGP session, and records its most recent errors. */
-import { BGP_TYPE_OFFSET } from './codec/header.ts'
+import { BGP_TYPE_OFFSET, NOTIFICATION_ERROR_CODES } from './codec/header.ts'
 import type { BgpMessage, MalformedMessage } from './codec/message-types.ts'
 import type { BgpMessageCounts, BgpSessionCounts, TimestampedError } from './session-status.ts'
 
@@ -89,7 +89,11 @@ export class BgpSessionCounters {
     const typeCode = bytes[BGP_TYPE_OFFSET] ?? 0
     const type = MESSAGE_TYPES_BY_CODE[typeCode - 1]
     if (type !== undefined) this.counters.sent[type]++
-    if (type === 'notification') this.#notification ??= 'sent'
+
+    // Only the rejection of an OPEN says why the session cannot come up. Our Cease would replace the peer's reason.
+    const rejectsOpen = type === 'notification' && bytes[BGP_TYPE_OFFSET + 1] === NOTIFICATION_ERROR_CODES.open
+    if (rejectsOpen) this.#notification ??= 'sent'
+
     this.#onMessage?.('sent', bytes)
   }
 }
