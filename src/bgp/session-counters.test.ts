@@ -69,7 +69,8 @@ for (const direction of ['received', 'sent']) {
 
     counters.sent(Uint8Array.of(...new Uint8Array(18), 3, 6, 6))
     counters.recordEnd('failed', { reason: 'retrying with more capabilities', atMs: 2 })
-    counters.recordEnd('failed', { reason: 'connection refused', atMs: 3 })
+    counters.received({ ...notification, code: 6, subcode: 5 })
+    counters.recordEnd('failed', { reason: 'connection rejected', atMs: 3 })
     assert.equal(counters.lastError?.afterNotification, 'bad peer AS')
 
     counters.recordUp()
