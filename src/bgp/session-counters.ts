@@ -39,12 +39,13 @@ export class BgpSessionCounters {
   /** Most recent error that ended an Established session. */
   lastDown: TimestampedError | null = null
   readonly #onMessage: BgpMessageObserver | null
-  /** Whether a NOTIFICATION was received or sent since the last session or attempt ended. */
-  #notification: 'received' | 'sent' | null = null
+  #wasLastMessageNotification = false
   /** Why the peer ended the last established session, or '' if it sent no NOTIFICATION. */
   #peerReason = ''
-  /** The reason of the last attempt since then that failed with a NOTIFICATION, or ''. */
-  #attemptReason = ''
+  /** Whether either side has rejected an OPEN in the current attempt. */
+  #isOpenRejected = false
+  /** Why an OPEN was last rejected since that session, or '' if none was. */
+  #rejectionReason = ''
 
   constructor(onMessage: BgpMessageObserver | null = null) {
     this.#onMessage = onMessage
@@ -52,7 +53,6 @@ export class BgpSessionCounters {
 
   recordUp(): void {
     this.counters.ups++
-    this.#notification = null
   }
 
   /** Records that an established session went `down`, or that a connection attempt `failed`. */
@@ -60,22 +60,24 @@ export class BgpSessionCounters {
     if (type === 'down') {
       this.counters.downs++
       this.lastDown = error
-      this.#peerReason = this.#notification === 'received' ? error.reason : ''
-      this.#attemptReason = ''
+      this.#peerReason = this.#wasLastMessageNotification ? error.reason : ''
+      this.#rejectionReason = ''
     } else {
       this.counters.failures++
-      if (this.#notification) this.#attemptReason = error.reason
+      if (this.#isOpenRejected) this.#rejectionReason = error.reason
     }
-    this.#notification = null
+    this.#isOpenRejected = false
 
     // After a NOTIFICATION, a router refuses further attempts without repeating why. The reason is therefore attached to
     // later errors, unless an error already gives the same reason.
-    const earlier = [this.#attemptReason, this.#peerReason].find((reason) => reason !== '' && reason !== error.reason)
+    const earlier = [this.#rejectionReason, this.#peerReason].find((reason) => reason !== '' && reason !== error.reason)
     this.lastError = earlier ? { ...error, afterNotification: earlier } : error
   }
 
   received(message: BgpMessage | MalformedMessage): void {
-    if (!('malformed' in message) && message.type === 'notification') this.#notification = 'received'
+    const isNotification = !('malformed' in message) && message.type === 'notification'
+    this.#wasLastMessageNotification = isNotification
+    if (isNotification && message.code === NOTIFICATION_ERROR_CODES.open) this.#isOpenRejected = true
 
     if ('malformed' in message) this.counters.malformed++
     else this.counters.received[message.type]++
@@ -90,9 +92,8 @@ export class BgpSessionCounters {
     const type = MESSAGE_TYPES_BY_CODE[typeCode - 1]
     if (type !== undefined) this.counters.sent[type]++
 
-    // Only the rejection of an OPEN says why the session cannot come up. Our Cease would replace the peer's reason.
-    const rejectsOpen = type === 'notification' && bytes[BGP_TYPE_OFFSET + 1] === NOTIFICATION_ERROR_CODES.open
-    if (rejectsOpen) this.#notification ??= 'sent'
+    const errorCode = type === 'notification' ? bytes[BGP_TYPE_OFFSET + 1] : undefined
+    if (errorCode === NOTIFICATION_ERROR_CODES.open) this.#isOpenRejected = true
 
     this.#onMessage?.('sent', bytes)
   }

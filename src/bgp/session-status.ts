@@ -27,8 +27,8 @@ export type BgpSessionCounts = Readonly<{
 
 /**
  * An error message and its time in milliseconds since the Unix epoch. `source` is the local address, if known.
- * `afterNotification` is set on a failed attempt if a NOTIFICATION ended an earlier attempt, or if the peer ended the
- * last established session with one. It holds the reason for that NOTIFICATION.
+ * `afterNotification` is set on a failed attempt if an earlier OPEN was rejected, or if the peer ended the last
+ * established session with a NOTIFICATION. It holds the reason for that NOTIFICATION.
  */
 export type TimestampedError = Readonly<{ reason: string; atMs: number; source?: string; afterNotification?: string }>
 
