@@ -18,5 +18,5 @@ spec:
           containers:
             - name: failover-test
               # The image of your controllers, which contains the CLI.
-              image: localhost/metallb-ts/controller:v0.1.0
+              image: localhost/metallb-ts/controller:v0.2.0
               command: [metallb, failover-test, default/whoami, --limit=1s, --metallb-namespace=metallb-system]

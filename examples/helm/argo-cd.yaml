@@ -9,7 +9,7 @@ spec:
   project: default
   source:
     repoURL: https://git.example.org/metallb-ts.git
-    targetRevision: v0.1.0
+    targetRevision: v0.2.0
     path: deploy/helm/metallb
     helm:
       valuesObject:

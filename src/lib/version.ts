@@ -12,7 +12,7 @@ export const VERSION: string = manifest.version
 /** The abbreviated Git commit of this program, or '' if its sources had no history. */
 export const COMMIT: string = (typeof BUILD_COMMIT === 'string' ? BUILD_COMMIT : readHeadCommit()).slice(0, 9)
 
-/** Formats a version with its commit, if known, as SemVer build metadata: `0.1.0+31bc366a5`. */
+/** Formats a version with its commit, if known, as SemVer build metadata: `0.1.0+a57f31dc2`. */
 export function formatBuild(version: string, commit: string | undefined): string {
   return commit ? `${version}+${commit}` : version
 }

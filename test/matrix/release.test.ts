@@ -80,7 +80,7 @@ function findDocumentedCommand(page: string, pattern: RegExp): string {
   assert.ok(line, `docs/${page} has no command that matches ${pattern}`)
   return line
     .replaceAll('registry.example.org', owner)
-    .replaceAll('0.1.0', version)
+    .replaceAll('0.2.0', version)
     .replaceAll('linux-amd64', `linux-${getHostPlatform().arch}`)
 }
 

@@ -337,7 +337,7 @@ for (const { values, flags, agentFlags = [] } of AGENT_FEATURE_CASES) {
         capabilities: { drop: ['ALL'], add: [capability] },
       })),
     )
-    assert.equal(getNestedField(containers[1], 'image'), 'localhost/metallb-ts/speaker:v0.1.0')
+    assert.equal(getNestedField(containers[1], 'image'), 'localhost/metallb-ts/speaker:v0.2.0')
 
     assert.deepEqual(getNestedField(constraints, 'allowedCapabilities'), ['NET_RAW', 'NET_ADMIN'])
     assert.equal(getNestedField(constraints, 'allowPrivilegedContainer'), false)

@@ -3,7 +3,7 @@
 
 /**
  * Returns the body of the changelog section for a version, such as `## 1.2.0 - 2027-01-31`, or undefined if it is
- * missing or empty. `Unreleased` is accepted as a version.
+ * missing or empty.
  */
 export function extractReleaseNotes(changelog: string, version: string): string | undefined {
   const sections = changelog.split(/^## /m).slice(1)

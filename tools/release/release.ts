@@ -52,10 +52,9 @@ function writeManifests(repository: string): void {
 
 /** Writes the release notes. Returns a warning if the changelog has no section for this version yet. */
 function writeNotes(): string[] {
-  const changelog = read('CHANGELOG.md')
-  const notes = extractReleaseNotes(changelog, version)
-  write('release-notes.md', `${notes ?? extractReleaseNotes(changelog, 'Unreleased') ?? ''}\n`)
-  return notes ? [] : [`CHANGELOG.md has no section '## ${version}'; using the Unreleased section as release notes`]
+  const notes = extractReleaseNotes(read('CHANGELOG.md'), version)
+  write('release-notes.md', `${notes ?? ''}\n`)
+  return notes ? [] : [`CHANGELOG.md has no section '## ${version}', so the release notes are empty`]
 }
 
 /** Writes SHA256SUMS in the format of `sha256sum --check`. */

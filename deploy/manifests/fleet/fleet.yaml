@@ -312,7 +312,7 @@ spec:
               - downwardAPI: {items: [{path: namespace, fieldRef: {apiVersion: v1, fieldPath: metadata.namespace}}]}
       containers:
         - name: fleet
-          image: localhost/metallb-ts/controller:v0.1.0
+          image: localhost/metallb-ts/controller:v0.2.0
           imagePullPolicy: IfNotPresent
           command: [/metallb, fleet-controller]
           args:

@@ -3536,7 +3536,7 @@ spec:
         - {key: node.kubernetes.io/unreachable, operator: Exists, effect: NoSchedule}
       containers:
         - name: speaker
-          image: localhost/metallb-ts/speaker:v0.1.0
+          image: localhost/metallb-ts/speaker:v0.2.0
           imagePullPolicy: IfNotPresent
           args:
             - --port=7472
@@ -3607,7 +3607,7 @@ spec:
             - {name: nftables-agent, mountPath: /run/metallb-nftables-agent, readOnly: true}
         # The nftables agent writes nftables rules on behalf of the speaker, which has no NET_ADMIN capability.
         - name: nftables-agent
-          image: localhost/metallb-ts/speaker:v0.1.0
+          image: localhost/metallb-ts/speaker:v0.2.0
           imagePullPolicy: IfNotPresent
           command: [/nftables-agent]
           args:
@@ -3705,7 +3705,7 @@ spec:
                     component: controller
       containers:
         - name: controller
-          image: localhost/metallb-ts/controller:v0.1.0
+          image: localhost/metallb-ts/controller:v0.2.0
           imagePullPolicy: IfNotPresent
           args:
             - --port=7472

@@ -8,8 +8,8 @@ apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources: [metallb-ts/deploy/manifests]
 images:
-  - {name: localhost/metallb-ts/controller, newTag: v0.1.0-debug}
-  - {name: localhost/metallb-ts/speaker, newTag: v0.1.0-debug}
+  - {name: localhost/metallb-ts/controller, newTag: v0.2.0-debug}
+  - {name: localhost/metallb-ts/speaker, newTag: v0.2.0-debug}
 patches: # lets the controller run ping without a capability
   - target: {kind: Deployment, name: controller}
     patch: |

@@ -72,7 +72,7 @@ export class FakeRevertCluster {
 
     const spec = {
       selector: { matchLabels: { component: 'speaker' } },
-      template: { spec: { containers: [{ name: 'speaker', image: 'localhost/metallb-ts/speaker:v0.1.0' }] } },
+      template: { spec: { containers: [{ name: 'speaker', image: 'localhost/metallb-ts/speaker:v0.2.0' }] } },
     }
     this.api.put(DAEMON_SETS, { metadata: { ...SPEAKERS, uid: 'speakers' }, spec })
     for (const node of NODE_NAMES) this.#addNode(node)
