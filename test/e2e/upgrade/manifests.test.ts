@@ -5,10 +5,11 @@ import { test } from 'node:test'
 import { MANIFESTS } from './installers.ts'
 import { createUpgradeFixture, runRollbackStep, runUpgradeSteps, withInvalidPool } from './scenario.ts'
 
-test('the manifests upgrade from the released version while a pool is invalid, and roll back', async (t) => {
+test('the manifests upgrade from the released version and roll back while a pool is invalid', async (t) => {
   const fixture = await createUpgradeFixture(MANIFESTS)
 
-  // The pool is valid again for the rollback, because a released speaker may miss the last valid configuration.
-  await withInvalidPool(fixture, () => runUpgradeSteps(t, fixture))
-  await runRollbackStep(t, fixture)
+  await withInvalidPool(fixture, async () => {
+    await runUpgradeSteps(t, fixture)
+    await runRollbackStep(t, fixture)
+  })
 })

@@ -1,15 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-/**
- * Fixture for the test of mixed versions: two clusters on separate switches, which read the same objects and go through
- * the same events. In the cluster `mixed`, half of the speakers are the released version. In the cluster `reference`
- * all are, so it shows for which addresses the released version has several announcers by itself.
- */
+/** Fixture for the test of mixed versions: a cluster in which half of the speakers are the released version. */
 import assert from 'node:assert/strict'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { BROADCAST_MAC, decodeArpFrame, encodeArpFrame } from '../../../src/l2/arp.ts'
 import { decodeNdpFrame, encodeNdpFrame, getSolicitedNodeGroup } from '../../../src/l2/ndp.ts'
-import { buildNetwork, partitionSwitch } from '../../framework/netns/bridge-network.ts'
+import { buildNetwork } from '../../framework/netns/bridge-network.ts'
 import { FailoverFixture, type SpeakerLaunchOptions } from '../../framework/netns/failover-fixture.ts'
 import { applyManifestFile } from '../../framework/netns/manifest-directory.ts'
 import type { HostConfig } from '../../framework/netns/netns-host.ts'
@@ -18,13 +14,10 @@ import { getSandboxDirectory } from '../../framework/netns/sandbox.ts'
 import { getReleasedPath } from '../../framework/released-version.ts'
 import { HEALTH_CHECK_PORTS, NODES, PROBED_ADDRESSES, renderNodes, renderServices } from './mixed-versions-manifests.ts'
 
-export const CLUSTERS = ['mixed', 'reference'] as const
-export type ClusterName = (typeof CLUSTERS)[number]
-
 /** The names of the nodes that have answered for each address. */
 export type Announcers = ReadonlyMap<string, ReadonlySet<string>>
 
-/** `isUpgraded` starts the current version in the mixed cluster, also on a node that ran the released one. */
+/** `isUpgraded` starts the current version even on a node that ran the released one. */
 type StartOptions = Pick<SpeakerLaunchOptions, 'flags' | 'wrapperCommand'> & Readonly<{ isUpgraded?: boolean }>
 
 const HEALTH_RESPONDER = join(import.meta.dirname, 'health-responder.ts')
@@ -35,17 +28,16 @@ const REPLY_WAIT_MS = 400
 export class MixedVersionsFixture {
   readonly #fixture: FailoverFixture
   readonly #staging: string
-  readonly #taps: Readonly<Record<ClusterName, EthernetTap>>
+  readonly #tap = new EthernetTap('eth0', ['ip', 'netns', 'exec', CLIENT.name])
   readonly #running = new Set<string>()
 
   /** Use `build` to create an instance. */
   constructor(fixture: FailoverFixture, staging: string) {
     this.#fixture = fixture
     this.#staging = staging
-    this.#taps = { mixed: openClientTap('mixed'), reference: openClientTap('reference') }
   }
 
-  /** Creates the networks, the objects and the servers of the health checks, without starting any speaker. */
+  /** Creates the network, the objects and the servers of the health checks, without starting any speaker. */
   static async build(): Promise<MixedVersionsFixture> {
     const directory = getSandboxDirectory()
     assert(directory, 'this file must run in a sandbox')
@@ -54,12 +46,10 @@ export class MixedVersionsFixture {
     writeFileSync(join(staging, 'nodes.json'), renderNodes({}))
     writeFileSync(join(staging, 'services.json'), renderServices())
 
-    const hosts = await buildNetwork(CLUSTERS.flatMap(listHostConfigs))
-    await partitionSwitch(HOSTS.map(({ name }) => formatHostName('reference', name)))
+    const hosts = await buildNetwork(listHostConfigs())
     const fixture = new FailoverFixture({ directory, example: staging }, hosts)
 
-    const preparations = CLUSTERS.flatMap((cluster) => NODES.map((node) => prepareNode(fixture, cluster, node)))
-    await Promise.all(preparations)
+    await Promise.all(NODES.map((node) => prepareNode(fixture, node)))
 
     return new MixedVersionsFixture(fixture, staging)
   }
@@ -71,33 +61,26 @@ export class MixedVersionsFixture {
     applyManifestFile(file, this.#fixture.manifests)
   }
 
-  /** Gives these nodes new speakers in both clusters, as new Pods would, and waits until they are ready. */
+  /** Gives these nodes new speakers, as new Pods would, and waits until they are ready. */
   async replaceSpeakers(names: readonly string[], options: StartOptions = {}): Promise<void> {
     const { isUpgraded = false, ...launchOptions } = options
     const nodes = NODES.filter(({ name }) => names.includes(name))
-    const speakers = CLUSTERS.flatMap((cluster) =>
-      nodes.map(({ name, version }) => ({
-        nodeName: name,
-        host: formatHostName(cluster, name),
-        isCurrent: cluster === 'mixed' && (isUpgraded || version === 'current'),
-      })),
-    )
 
-    await Promise.all(speakers.map(({ host }) => this.#stopSpeaker(host)))
+    await Promise.all(nodes.map(({ name }) => this.#stopSpeaker(name)))
 
-    const starts = speakers.map(async ({ nodeName, host, isCurrent }) => {
+    const starts = nodes.map(async ({ name, version }) => {
+      const isCurrent = isUpgraded || version === 'current'
       const released = isCurrent ? {} : { launcher: [getReleasedPath('dist/metallb')] }
-      this.#running.add(host)
-      await this.#fixture.start(host, { ...launchOptions, ...released, nodeName })
+      this.#running.add(name)
+      await this.#fixture.start(name, { ...launchOptions, ...released })
     })
     await Promise.all(starts)
   }
 
-  /** Sends one ARP request or neighbor solicitation for each address from a cluster's client, and collects the replies. */
-  async findAnnouncers(cluster: ClusterName): Promise<Announcers> {
-    const tap = this.#taps[cluster]
-    const getMac = (name: string) => this.#fixture.getMac(formatHostName(cluster, name))
-    const clientMac = getMac(CLIENT.name)
+  /** Sends one ARP request or neighbor solicitation for each address from the client, and collects the replies. */
+  async findAnnouncers(): Promise<Announcers> {
+    const tap = this.#tap
+    const clientMac = this.#fixture.getMac(CLIENT.name)
 
     await tap.ready
     tap.drainFrames()
@@ -110,7 +93,7 @@ export class MixedVersionsFixture {
       const reply = decodeReply(frame)
       if (reply?.destination !== clientMac) continue
 
-      const node = NODES.find(({ name }) => getMac(name) === reply.source)
+      const node = NODES.find(({ name }) => this.#fixture.getMac(name) === reply.source)
       announcers.get(reply.ip)?.add(node?.name ?? reply.source)
     }
 
@@ -129,20 +112,11 @@ export class MixedVersionsFixture {
   }
 }
 
-/** Returns the name of a host's network namespace and switch port, which may have 15 characters. */
-function formatHostName(cluster: ClusterName, name: string): string {
-  return `${cluster.slice(0, 3)}-${name}`
-}
-
-function openClientTap(cluster: ClusterName): EthernetTap {
-  return new EthernetTap('eth0', ['ip', 'netns', 'exec', formatHostName(cluster, CLIENT.name)])
-}
-
-function listHostConfigs(cluster: ClusterName, clusterIndex: number): HostConfig[] {
+function listHostConfigs(): HostConfig[] {
   return HOSTS.map(({ name, ipv4 }, index) => ({
-    name: formatHostName(cluster, name),
+    name,
     address: ipv4,
-    mac: `02:00:00:00:0${clusterIndex}:0${index}`,
+    mac: `02:00:00:00:00:0${index}`,
     loopbackAddresses: [],
     routes: [],
     sysctls: {},
@@ -150,8 +124,8 @@ function listHostConfigs(cluster: ClusterName, clusterIndex: number): HostConfig
 }
 
 /** Gives a node its IPv6 address, and starts the server of the one health check that it passes. */
-async function prepareNode(fixture: FailoverFixture, cluster: ClusterName, node: (typeof NODES)[number]) {
-  const host = formatHostName(cluster, node.name)
+async function prepareNode(fixture: FailoverFixture, node: (typeof NODES)[number]) {
+  const host = node.name
   await fixture.host(host).run(['ip', 'address', 'add', `${node.ipv6}/64`, 'dev', 'eth0', 'nodad'])
 
   const command = [process.execPath, HEALTH_RESPONDER, node.ipv4, String(HEALTH_CHECK_PORTS[node.version])]
