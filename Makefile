@@ -142,14 +142,14 @@ docs: $(INSTALLED) site/$(INSTALLED) ## Build the documentation site in build/si
 docs-serve: docs ## Build the documentation site and serve it on 127.0.0.1:4173
 	@cd site && node_modules/.bin/vite preview --host 127.0.0.1 --outDir ../build/site --base "$${DOCS_BASE:-/}"
 
-plot: $(INSTALLED) site/$(INSTALLED) ## Draw the README's plot from the recorded run of make bench-failover
+plot: $(INSTALLED) site/$(INSTALLED) ## Draw the plot of a power loss from the recorded run of make bench-failover
 	@node site/draw-power-loss.ts
 
 screenshot: $(INSTALLED) ## Update the README's screenshot of the web UI (needs Chromium)
 	@npm test -- test/integration/apiserver/cli/ui-layout.test.ts
 	@cp build/test/page/readme.png docs/images/page.png
 
-recording: packages-cluster image ## Record the README's terminal session (needs root)
+recording: packages-cluster image ## Record the terminal session of the site's landing page (needs root)
 	@tools/third-party/build-kubernetes node >/dev/null
 	@tools/third-party/build-helm >/dev/null
 	@node demo/cluster/record.ts
