@@ -1,12 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Configures VitePress. site/README.md explains how the parts fit together. */
-import { cpSync, globSync, readdirSync, readFileSync } from 'node:fs'
-import { join, relative, resolve } from 'node:path'
+import { cpSync, globSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { dirname, join, relative, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { type DefaultTheme, defineConfig } from 'vitepress'
 import { checkSiteLinks } from '../check-links.ts'
 import { buildNavigation, listNavigationPaths, type NavigationItem } from '../navigation.ts'
 import { getPageUrl, getSitePath, isDeveloperPage, isPage, slugifyHeading } from '../pages.ts'
+import { REDIRECTS, renderRedirect } from '../redirects.ts'
 import { parseSiteSettings } from '../settings.ts'
 import { configureMarkdown, getCopyPath, linkedFiles } from './markdown.ts'
 
@@ -37,9 +38,19 @@ function toNavItem(section: NavigationItem): DefaultTheme.NavItem {
 /** The table of contents names every topic, so it would outrank the pages themselves. */
 const isSearched = (path: string) => !isDeveloperPage(path) && getSitePath(path) !== 'contents.md'
 
-/** Adds the copies of linked files to the built site, and fails the build if a link is broken. */
+function writeRedirects(outDir: string): void {
+  for (const [removedPage, target] of Object.entries(REDIRECTS)) {
+    const file = join(outDir, getPageUrl(removedPage))
+    mkdirSync(dirname(file), { recursive: true })
+    writeFileSync(file, renderRedirect(target, base))
+  }
+}
+
+/** Adds the redirects and the copies of linked files to the built site, and fails the build if a link is broken. */
 function finishSite(outDir: string): void {
+  writeRedirects(outDir)
   for (const path of linkedFiles) cpSync(join(ROOT, path), join(outDir, getCopyPath(path)))
+
   const files = readdirSync(outDir, { recursive: true, withFileTypes: true })
     .filter((entry) => entry.isFile())
     .map((entry) => join(entry.parentPath, entry.name))

@@ -1,14 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
-import { existsSync } from 'node:fs'
-import { join } from 'node:path'
 import { test } from 'node:test'
-import { findViolations, ROOT, readRepoFile } from '../framework/repo-files.ts'
-import { checkLinks, extractHeadingAnchors } from './doc-links.ts'
+import { findViolations } from '../framework/repo-files.ts'
+import { CHECKOUT, checkLinks, checkNamedPages, extractHeadingAnchors, listNamedPages } from './doc-links.ts'
 
-const checkout = { exists: (path: string) => existsSync(join(ROOT, path)), read: readRepoFile }
-
-const checkMarkdownLinks = (path: string, text: string) => checkLinks(path, text, checkout)
+const checkMarkdownLinks = (path: string, text: string) => checkLinks(path, text, CHECKOUT)
 
 test('every relative link in the documentation points to an existing file and heading', () => {
   assert.deepEqual(
@@ -17,18 +13,15 @@ test('every relative link in the documentation points to an existing file and he
   )
 })
 
-function checkNamedPages(_path: string, text: string): string[] {
-  const pages = text.match(/(?<![\w/.-])docs\/[\w/-]+\.md(?:#[\w-]+)?/g) ?? []
-  return pages.flatMap((page) => checkMarkdownLinks('README.md', `[](${page})`))
-}
+const checkMentionedPages = (_path: string, text: string) => checkNamedPages(listNamedPages(text), CHECKOUT)
 
 test('every page that a message, an alert, the chart or a comment names exists, with its heading', () => {
-  // The tests in these directories name pages that they invent.
-  const exempt = /\.(?:md|png)$|^(?:test\/conventions|tools\/generate)\/.*\.test\.ts$/
-  assert.deepEqual(
-    findViolations(checkNamedPages, (path) => !exempt.test(path)),
-    [],
-  )
+  // These tests name pages that they invent, and the redirects name removed ones.
+  const exempt = /\.(?:md|png)$|^(?:test\/conventions|tools\/generate)\/.*\.test\.ts$|^site\/redirects\.ts$/
+  // The chart's README is read outside the repository, so it names pages instead of linking to them.
+  const isChecked = (path: string) => !exempt.test(path) || path === 'deploy/helm/metallb/README.md'
+
+  assert.deepEqual(findViolations(checkMentionedPages, isChecked), [])
 })
 
 const FILES: Readonly<Record<string, string>> = {

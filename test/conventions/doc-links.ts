@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Checks that every relative link in a Markdown file points to an existing file and heading. */
-import { posix } from 'node:path'
+import { existsSync } from 'node:fs'
+import { join, posix } from 'node:path'
 import { slugifyHeading } from '../../site/pages.ts'
+import { ROOT, readRepoFile } from '../framework/repo-files.ts'
 
 const CODE_BLOCK = /^[ \t]*```[\s\S]*?^[ \t]*```/gm
 const HEADING = /^#{1,6} (.+)$/gm
@@ -9,6 +11,19 @@ const LINK = /\]\(([^)\s]+)\)/g
 
 /** Read access to the repository files that Markdown links may point to. */
 export type RepoReader = Readonly<{ exists(path: string): boolean; read(path: string): string }>
+
+/** The files of this checkout. */
+export const CHECKOUT: RepoReader = { exists: (path) => existsSync(join(ROOT, path)), read: readRepoFile }
+
+/** Returns the pages that a text names by their path from the repository root, such as `docs/faq.md#the-project`. */
+export function listNamedPages(text: string): string[] {
+  return text.match(/(?<![\w/.-])docs\/[\w/-]+\.md(?:#[\w-]+)?/g) ?? []
+}
+
+/** Returns a message for each of these pages whose file or heading does not exist. */
+export function checkNamedPages(pages: readonly string[], repo: RepoReader): string[] {
+  return pages.flatMap((page) => checkLinks('README.md', `[](${page})`, repo))
+}
 
 /** Returns a message for each relative link in a Markdown file whose target file or heading does not exist. */
 export function checkLinks(docPath: string, text: string, repo: RepoReader): string[] {

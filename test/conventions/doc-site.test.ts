@@ -5,9 +5,11 @@ import { test } from 'node:test'
 import { checkSiteLinks } from '../../site/check-links.ts'
 import { buildNavigation, listNavigationPaths, parseContents } from '../../site/navigation.ts'
 import { getPageUrl, isPage } from '../../site/pages.ts'
+import { REDIRECTS, renderRedirect } from '../../site/redirects.ts'
 import { parseSiteSettings } from '../../site/settings.ts'
 import { stripPromptsAndOutput } from '../../site/transcripts.ts'
 import { findViolations, listRepoFiles, readRepoFile } from '../framework/repo-files.ts'
+import { CHECKOUT, checkNamedPages } from './doc-links.ts'
 
 const pages = listRepoFiles().filter(isPage)
 const { user, developer } = buildNavigation(readRepoFile)
@@ -31,6 +33,16 @@ test('the navigation for users has at most ten entries, and each section lists t
 })
 
 test('no two pages have the same URL', () => assert.equal(new Set(pages.map(getPageUrl)).size, pages.length))
+
+test('every redirect leads from a removed page to an existing page and heading', () => {
+  assert.deepEqual(Object.keys(REDIRECTS).filter(CHECKOUT.exists), [])
+  assert.deepEqual(checkNamedPages(Object.values(REDIRECTS), CHECKOUT), [])
+})
+
+test("renderRedirect sends the browser to the heading, below the site's base", () => {
+  const html = renderRedirect('docs/guides/bgp.md#vrf', '/fork/')
+  assert.ok(html.includes('<meta http-equiv="refresh" content="0; url=/fork/guides/bgp.html#vrf">'), html)
+})
 
 function findTemplateSyntax(_path: string, text: string): string[] {
   const prose = text.replaceAll(/^[ \t>]*```[\s\S]*?^[ \t>]*```|(`+)[\s\S]+?\1/gm, '')

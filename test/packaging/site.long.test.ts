@@ -167,6 +167,13 @@ for (const { query, expected } of TOPICS) {
     }))
 }
 
+test('the address of a removed page leads to the section that replaced it', () =>
+  visit('/', DESKTOP, async (page) => {
+    await page.goto(`${SITE}/guides/control-plane-vip/k3s.html`, { waitUntil: 'commit' })
+    await page.waitForURL(`${SITE}/guides/control-plane-vip.html#set-it-up-on-k3s`)
+    await page.locator('#set-it-up-on-k3s').waitFor()
+  }))
+
 test('the copy button of a transcript copies only the commands', () =>
   visit('/guides/uninstall.html', DESKTOP, async (page) => {
     // Browsers offer the clipboard only to HTTPS pages.
