@@ -158,7 +158,7 @@ test('the bundles that start.cjs reads as Latin-1 are pure ASCII, which V8 store
 })
 
 test('the bundles contain no path of the checkout', () => {
-  for (const file of ['metallb.cjs', 'cli/main.cjs', 'cli/status.cjs', 'cli/kubernetes-exec.cjs']) {
+  for (const file of ['metallb.cjs', 'cli/main.cjs', 'cli/status.cjs', 'cli/ws.cjs']) {
     assert.ok(!readFileSync(join(DIST, file), 'utf8').includes(ROOT), file)
   }
 })

@@ -33,6 +33,16 @@ for (const { name, frames, expected } of [
     expected: { ok: false, error: 'exit code 1' },
   },
   {
+    name: 'skips the empty messages that open the channels',
+    frames: [encodeFrame(1, ''), encodeFrame(3, ''), encodeFrame(1, 'a'), encodeFrame(3, '{"status": "Success"}')],
+    expected: { ok: true, stdout: 'a' },
+  },
+  {
+    name: 'reports a connection that ends without a status',
+    frames: [encodeFrame(1, '{')],
+    expected: { ok: false, error: 'the connection was closed before the command ended' },
+  },
+  {
     name: 'reports a refused request',
     frames: null,
     expected: { ok: false, error: 'Unexpected server response: 403' },
@@ -59,7 +69,8 @@ for (const { name, frames, expected } of [
     const result = await execInPod({ namespace: 'ns', pod: 'p', container: 'frr', command: ['vtysh', '-c', 'a b'] })
 
     assert.deepEqual(result, expected)
-    assert.match(requests[0]?.url ?? '', /^\/api\/v1\/namespaces\/ns\/pods\/p\/exec\?.*command=a%20b&container=frr$/)
+    const query = 'container=frr&stdout=true&command=vtysh&command=-c&command=a+b'
+    assert.equal(requests[0]?.url, `/api/v1/namespaces/ns/pods/p/exec?${query}`)
     assert.equal(requests[0]?.headers['impersonate-user'], 'ann')
   })
 }
