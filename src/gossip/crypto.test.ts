@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { LABELLED_PACKETS, MESSAGES, PACKET_KEY_BYTE } from '../../test/framework/builders/gossip-vectors.ts'
 import { decodeHex, encodeHex } from '../net/mac-and-hex.ts'
-import { decrypt, deriveMemberlistKey, ENCRYPTION_OVERHEAD_BYTES, encrypt } from './crypto.ts'
+import { decrypt, deriveMemberlistKeys, ENCRYPTION_OVERHEAD_BYTES, encrypt } from './crypto.ts'
 
 const LABEL = Buffer.from('blue')
 const HEADER_BYTES = 2 + LABEL.length
@@ -82,7 +82,12 @@ const SECRETS: readonly Readonly<{ name: string; secret: string; expected: strin
   { name: 'of 40 bytes', secret: '02'.repeat(40), expected: '02'.repeat(32) },
 ]
 for (const { name, secret, expected } of SECRETS) {
-  test(`deriveMemberlistKey derives the same key as MetalLB (secret ${name})`, () => {
-    assert.equal(encodeHex(deriveMemberlistKey(decodeHex(secret))), expected)
+  test(`deriveMemberlistKeys derives the same key as MetalLB 0.16.1 (secret ${name})`, () => {
+    assert.equal(encodeHex(deriveMemberlistKeys(decodeHex(secret)).padded), expected)
   })
 }
+
+test('deriveMemberlistKeys derives the same key as MetalLB 0.16.2, which is the SHA-256 of the secret', () => {
+  const { hashed } = deriveMemberlistKeys(Buffer.from('abc'))
+  assert.equal(encodeHex(hashed), 'ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad')
+})

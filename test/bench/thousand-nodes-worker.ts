@@ -9,7 +9,7 @@ import assert from 'node:assert/strict'
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { deriveMemberlistKey } from '../../src/gossip/crypto.ts'
+import { deriveMemberlistKeys } from '../../src/gossip/crypto.ts'
 import { parseCidr } from '../../src/net/prefix.ts'
 import { buildNetwork } from '../framework/netns/bridge-network.ts'
 import { renderFailoverManifests } from '../framework/netns/failover-manifests.ts'
@@ -125,7 +125,7 @@ async function startCluster(host: NetnsHost, nth: number, size: Readonly<{ nodes
     real: host.config,
     others,
     port,
-    key: deriveMemberlistKey(Buffer.from(SECRET)),
+    key: deriveMemberlistKeys(Buffer.from(SECRET)).padded,
   })
   // Members in the pool's subnet would win all addresses, so they advertise that subnet only in a cluster without
   // Services.

@@ -5,11 +5,14 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { deriveMemberlistKeys } from '../../src/gossip/crypto.ts'
 import { KEY_OVERLAP_MS, Keyring } from '../../src/gossip/keyring.ts'
 import { DETECTOR_GRACE_MS } from '../../src/speaker/membership/config.ts'
 import { SimSpeakerCluster, type SpeakerNodeSettings } from '../framework/fake/speaker-cluster.ts'
+import { SimUpstreamSpeaker } from '../framework/fake/upstream-speaker.ts'
 
 const CLUSTER_KEY = { key: new Uint8Array(32).fill(7) }
+const SECRET = Buffer.from('A1b2C3d4E5f6G7h8I9j0Kw')
 
 const MISMATCHED_KEYS: Readonly<{ description: string; settings: SpeakerNodeSettings }>[] = [
   { description: 'a different memberlist key', settings: { key: new Uint8Array(32).fill(8) } },
@@ -46,6 +49,34 @@ test('speakers with the same key form one memberlist and detect a crash within t
   await cluster.advance(DETECTOR_GRACE_MS + 1_000)
   assert.ok(record.stop().maxUnansweredMs <= DETECTOR_GRACE_MS + 410)
   assert.deepEqual([cluster.findOwnershipViolations(), cluster.countLogEvents('memberlistKeyMismatch')], [[], 0])
+})
+
+for (const form of ['padded', 'hashed'] as const) {
+  test(`each address has one owner beside a speaker of MetalLB that knows only the ${form} key`, async () => {
+    const cluster = new SimSpeakerCluster({ nodes: 3 })
+    await cluster.start([0, 1].map(() => ({ key: new Keyring(SECRET, cluster.clock) })))
+
+    const metallb = await SimUpstreamSpeaker.join(cluster, 2, undefined, deriveMemberlistKeys(SECRET)[form])
+    await cluster.advance(65_000)
+
+    assert.ok(cluster.ips.some((ip) => metallb.repliesToArp(ip)))
+    assert.deepEqual([cluster.findOwnershipViolations(), cluster.countLogEvents('memberlistKeyMismatch')], [[], 0])
+  })
+}
+
+test('BFD detects the crash of a speaker that knows only the padded key, as those of metallb-ts 0.1.0 do', async () => {
+  const cluster = new SimSpeakerCluster({ nodes: 3 })
+  const current = [0, 1].map(() => ({ key: new Keyring(SECRET, cluster.clock) }))
+  await cluster.start([...current, { key: deriveMemberlistKeys(SECRET).padded }])
+  await cluster.advance(10_000)
+  assert.notDeepEqual(cluster.listOwnedAddresses(cluster.getNode(2)), [])
+
+  const record = cluster.startRecording()
+  cluster.crash(cluster.getNode(2))
+  await cluster.advance(DETECTOR_GRACE_MS + 1_000)
+
+  assert.ok(record.stop().maxUnansweredMs <= DETECTOR_GRACE_MS + 410)
+  assert.deepEqual(cluster.findOwnershipViolations(), [])
 })
 
 const NEW_KEY = new Uint8Array(32).fill(8)
@@ -88,6 +119,20 @@ test('a speaker that restarts with the new key joins those that still send with 
   await cluster.advance(DETECTOR_GRACE_MS + 1_000)
   assert.ok(record.stop().maxUnansweredMs <= DETECTOR_GRACE_MS + 410)
   assert.deepEqual(cluster.findOwnershipViolations(), [])
+})
+
+test('each address keeps one owner if a speaker starts with the new key 90 s before the last one gets it', async () => {
+  const { cluster, keyrings } = await startWithKeyrings()
+  await cluster.terminate(cluster.getNode(2))
+  keyrings[0]?.replace(NEW_KEY)
+  await cluster.restart(2, { key: new Keyring(NEW_KEY, cluster.clock) })
+  await cluster.advance(5000)
+
+  for (let elapsedMs = 5000; elapsedMs < 3 * KEY_OVERLAP_MS; elapsedMs += 1000) {
+    if (elapsedMs === 90_000) keyrings[1]?.replace(NEW_KEY)
+    await cluster.advance(1000)
+    assert.deepEqual(cluster.findOwnershipViolations(), [], `after ${elapsedMs} ms`)
+  }
 })
 
 test('a speaker with the old key cannot join after a key change has ended', async () => {

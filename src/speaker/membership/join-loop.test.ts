@@ -3,11 +3,21 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SimClock } from '../../../test/framework/fake/clock.ts'
 import type { MemberlistCounters, MemberView } from '../../gossip/memberlist.ts'
+import { GOSSIP_DROP_REASONS } from '../../gossip/messages.ts'
 import { createLog } from '../../lib/log.ts'
+import { createZeroCounters } from '../../lib/metric-types.ts'
 import type { SocketAddress } from '../../net/socket-interfaces.ts'
 import { MemberlistJoinLoop } from './join-loop.ts'
 
 const JOIN_TIMEOUT_MS = 10_000
+const COUNTERS: MemberlistCounters = {
+  drops: createZeroCounters(GOSSIP_DROP_REASONS),
+  sent: 0,
+  received: 0,
+  healthScore: 0,
+  queued: 0,
+  unapplied: 0,
+}
 const peers = Array.from({ length: 40 }, (_, at): SocketAddress => ({ address: `10.0.0.${at + 10}`, port: 7946 }))
 
 test('MemberlistJoinLoop contacts 40 unresponsive speakers within two seconds, so that they do not block live ones', async () => {
@@ -55,11 +65,34 @@ test('MemberlistJoinLoop does not miss a speaker that is a member at another add
     onDiscovered: () => {},
     gossip: {
       members: () => [moved],
-      counters: (): MemberlistCounters => assert.fail('all joins succeed'),
+      counters: () => COUNTERS,
       join: async (batch) => batch.length,
     },
   })
   await joinLoop.run()
   joinLoop.stop()
   assert.deepEqual(joinLoop.listMissing(), ['10.0.0.3'])
+})
+
+test('MemberlistJoinLoop does not blame the key for a missing speaker if all answered after the last unreadable message', async () => {
+  let answerCount = 1
+  const joinLoop = new MemberlistJoinLoop({
+    node: 'a',
+    clock: new SimClock(),
+    log: createLog('none'),
+    discovery: { listPeers: async () => peers.slice(0, 1) },
+    onDiscovered: () => {},
+    gossip: {
+      members: () => [],
+      counters: () => ({ ...COUNTERS, drops: { ...COUNTERS.drops, notDecrypted: 3 } }),
+      join: async () => answerCount,
+    },
+  })
+  await joinLoop.run()
+
+  answerCount = 0
+  await joinLoop.run()
+  joinLoop.stop()
+
+  assert.equal(joinLoop.hasKeyMismatch, false)
 })

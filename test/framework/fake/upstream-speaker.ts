@@ -26,12 +26,13 @@ export class SimUpstreamSpeaker {
 
   /**
    * Starts the member on a node without a speaker and joins it to the running speakers. `meta` emulates the metadata of
-   * another metallb-ts version.
+   * another metallb-ts version. `key` is the only key that the member knows.
    */
   static async join(
     cluster: SimSpeakerCluster,
     number: number,
     meta: Uint8Array = new Uint8Array(0),
+    key: Uint8Array | null = null,
   ): Promise<SimUpstreamSpeaker> {
     const bind = { address: formatSimNodeAddress(number), port: MEMBERLIST_PORT }
     const processClock = new SuspendableClock(cluster.clock)
@@ -39,7 +40,7 @@ export class SimUpstreamSpeaker {
       name: formatSimNodeName(number),
       bind,
       config: LAN_GOSSIP_CONFIG,
-      key: null,
+      key,
       label: '',
       meta,
       network: cluster.network.addHost(bind.address),

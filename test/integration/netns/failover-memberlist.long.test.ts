@@ -6,7 +6,7 @@
 import '../../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { deriveMemberlistKey } from '../../../src/gossip/crypto.ts'
+import { deriveMemberlistKeys } from '../../../src/gossip/crypto.ts'
 import { monotonicMs } from '../../framework/netns/arp-claim-log.ts'
 import { FAST_DETECTOR_FLAG } from '../../framework/netns/failover-fixture.ts'
 import { sleep } from '../../framework/netns/network-namespace.ts'
@@ -49,7 +49,7 @@ for (const secret of ['', SECRET]) {
     const serf = new SerfMemberProcess(
       fixture,
       'node-3',
-      secret === '' ? undefined : deriveMemberlistKey(Buffer.from(secret)),
+      secret === '' ? undefined : deriveMemberlistKeys(Buffer.from(secret)).padded,
     )
     await serf.program.waitForLog('agent: Serf agent starting')
     const plan = secret === '' ? {} : { secret: createSecretDirectory(secret) }

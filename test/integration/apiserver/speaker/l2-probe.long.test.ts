@@ -4,7 +4,7 @@ import '../../../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import { after, before, test } from 'node:test'
-import { deriveMemberlistKey } from '../../../../src/gossip/crypto.ts'
+import { deriveMemberlistKeys } from '../../../../src/gossip/crypto.ts'
 import { buildGratuitousArp, encodeArpFrame } from '../../../../src/l2/arp.ts'
 import { parseIp } from '../../../../src/net/ip.ts'
 import type { Manifest } from '../../../framework/apiserver/api-client.ts'
@@ -80,7 +80,7 @@ test("status, explain and doctor report an external host that responds for a Ser
 
 test("doctor only notes a claim from an unknown MAC address just after MetalLB's speaker has left the memberlist", async (t) => {
   // Like MetalLB's speaker, this member has no metadata.
-  const key = deriveMemberlistKey(Buffer.from(MEMBERLIST_SECRET))
+  const key = deriveMemberlistKeys(Buffer.from(MEMBERLIST_SECRET)).padded
   const legacy = await GossipMemberProcess.start(fixture.client, createScratchDirectory('legacy'), { key })
   t.after(() => legacy.kill())
   assert.equal(await legacy.joinAddresses('192.168.1.11', '192.168.1.12'), 2)
