@@ -262,7 +262,8 @@ export class GossipStreamReader {
 
     const header = bytes.subarray(0, FRAME_HEADER_BYTES)
     const additional = Buffer.concat([header, Buffer.from(this.#envelope.label)])
-    const plain = decryptReceived(bytes.subarray(FRAME_HEADER_BYTES, FRAME_HEADER_BYTES + length), key, additional)
+    const encrypted = bytes.subarray(FRAME_HEADER_BYTES, FRAME_HEADER_BYTES + length)
+    const plain = decryptReceived(encrypted, key, additional, this.#envelope.peer)
     return plain ? this.#decode(plain) : { malformed: 'notDecrypted' }
   }
 

@@ -28,6 +28,8 @@ export type GossipWireConfig = Readonly<{
   compress: boolean
   verifyIncoming: boolean
   verifyOutgoing: boolean
+  /** The IP address of the sender of a received message, for which a keyring remembers the message's key. */
+  peer?: string
 }>
 
 /**
@@ -175,7 +177,7 @@ function stripLabel(bytes: Uint8Array, label: string): Uint8Array | MalformedGos
 function decryptPacket(bytes: Uint8Array, envelope: GossipWireConfig): Uint8Array | MalformedGossip {
   if (!envelope.key) return bytes
 
-  const plain = decryptReceived(bytes, envelope.key, Buffer.from(envelope.label))
+  const plain = decryptReceived(bytes, envelope.key, Buffer.from(envelope.label), envelope.peer)
   if (plain) return plain
   if (!envelope.verifyIncoming) return bytes
 

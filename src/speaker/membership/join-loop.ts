@@ -4,7 +4,7 @@
  * batches, once a minute as MetalLB does. If some do not respond, it retries sooner with exponential backoff, since
  * they may still be starting.
  */
-import type { Memberlist, MemberView } from '../../gossip/memberlist.ts'
+import type { Memberlist, MemberlistCounters, MemberView } from '../../gossip/memberlist.ts'
 import { runInBackground } from '../../lib/background-task.ts'
 import { awaitWithTimeout, type Clock, type Timer } from '../../lib/clock.ts'
 import type { Log } from '../../lib/log.ts'
@@ -89,6 +89,8 @@ export class MemberlistJoinLoop {
     if (isComplete) {
       this.#failures = 0
       this.#hasKeyMismatch = false
+      // A key change causes some unreadable messages. They do not explain why a speaker is missing later.
+      this.#unreadableCount = countUnreadable(gossip.counters())
     } else {
       log.debug?.(`${joinedCount} of ${contacted.size} speakers answered`)
       this.#failures++
@@ -170,18 +172,23 @@ export class MemberlistJoinLoop {
    * Secret that was changed on only some nodes.
    */
   #warnIfKeyMismatch(): void {
-    const { notDecrypted, notEncrypted, wrongLabel } = this.#options.gossip.counters().drops
+    const counters = this.#options.gossip.counters()
     const before = this.#unreadableCount
-    this.#unreadableCount = notDecrypted + notEncrypted + wrongLabel
+    this.#unreadableCount = countUnreadable(counters)
     if (this.#hasKeyMismatch || this.#unreadableCount === before) return
 
     this.#hasKeyMismatch = true
+    const { notDecrypted, notEncrypted, wrongLabel } = counters.drops
     const fields = { event: 'memberlistKeyMismatch', details: { notDecrypted, notEncrypted, wrongLabel } }
     this.#options.log.warn(
       'some speakers do not respond and gossip messages cannot be decrypted; speakers with different memberlist keys announce the same addresses',
       fields,
     )
   }
+}
+
+function countUnreadable({ drops }: MemberlistCounters): number {
+  return drops.notDecrypted + drops.notEncrypted + drops.wrongLabel
 }
 
 /** Returns whether a memberlist member is alive or only suspected. */

@@ -2,9 +2,8 @@
 /** Follows the file with the memberlist key, so that the key can change while the speakers run. */
 import { watchFile } from 'node:fs'
 import { join } from 'node:path'
-import { getSendKey, Keyring } from '../../gossip/keyring.ts'
+import { Keyring } from '../../gossip/keyring.ts'
 import { runInBackground } from '../../lib/background-task.ts'
-import { systemClock } from '../../lib/clock.ts'
 import { OperationalError } from '../../lib/errors.ts'
 import type { Log } from '../../lib/log.ts'
 import { type MemberlistConfig, readSecretKey, SECRET_KEY_FILE } from './config.ts'
@@ -12,17 +11,17 @@ import { type MemberlistConfig, readSecretKey, SECRET_KEY_FILE } from './config.
 /** The file is polled, because a busy node may have no inotify instance left. */
 const POLL_INTERVAL_MS = 1000
 
-/** Returns the configuration with a keyring that takes each new key from the file in `directory`. */
-export function watchMemberlistKey(config: MemberlistConfig, directory: string, log: Log): MemberlistConfig {
-  if (!config.key) return config
+/** Gives each new secret in `directory` to the keyring of the configuration. */
+export function watchMemberlistKey(config: MemberlistConfig, directory: string, log: Log): void {
+  const keyring = config.key
+  if (!(keyring instanceof Keyring)) return
 
-  const keyring = new Keyring(getSendKey(config.key), systemClock)
   keyring.onSwitch(() => log.info('sending with the new memberlist key', { event: 'memberlistKeyChanged' }))
 
   const reload = async () => {
     try {
-      const key = await readSecretKey(directory)
-      const hasChanged = key && keyring.replace(key)
+      const secret = await readSecretKey(directory)
+      const hasChanged = secret && keyring.replace(secret)
       if (hasChanged) log.info('accepting a new memberlist key beside the old one', { event: 'memberlistKeyAccepted' })
     } catch (thrown) {
       if (!(thrown instanceof OperationalError)) throw thrown
@@ -36,5 +35,4 @@ export function watchMemberlistKey(config: MemberlistConfig, directory: string, 
 
   // The file may have changed since the configuration was read.
   onChange()
-  return { ...config, key: keyring }
 }
