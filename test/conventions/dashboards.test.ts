@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Checks the chart's Grafana dashboards: they query only metrics that exist, and their panels do not overlap. */
+/**
+ * Checks the chart's Grafana dashboards: they query only metrics that exist, their panels do not overlap, and they do
+ * not look healthy without data.
+ */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { type GrafanaPanel, listLabelQueries, parseDashboard } from '../framework/netns/grafana-dashboard.ts'
@@ -23,6 +26,14 @@ function listGridCells({ gridPos }: GrafanaPanel): string[] {
   return Array.from({ length: w * h }, (_, index) => `${x + (index % w)} ${y + Math.floor(index / w)}`)
 }
 
+/** Returns a tile's color without data. Grafana takes a mapping of null, or else the first threshold, by default green. */
+function getColorWithoutData({ fieldConfig }: GrafanaPanel): string {
+  const { color, mappings, thresholds } = fieldConfig?.defaults ?? {}
+  const mapped = mappings?.find(({ options }) => options.match === 'null')?.options.result?.color
+
+  return mapped ?? color?.fixedColor ?? thresholds?.steps[0]?.color ?? 'green'
+}
+
 test('the chart has an overview and a routers dashboard that link to each other', () => {
   const [first, second] = dashboards
   assert.deepEqual([first?.uid, second?.uid], ['metallb-overview', 'metallb-routers'])
@@ -40,6 +51,13 @@ for (const dashboard of dashboards) {
       assert.deepEqual(expr.match(/\b(?:metallb|process)_\w+(?!\w|\{cluster=~"\$cluster")/g), null, expr)
     }
     for (const { series } of listLabelQueries(dashboard)) assert.ok(listed.has(series), series)
+  })
+
+  test(`in the Grafana dashboard ${title}, no tile is green without data`, () => {
+    const tiles = panels.filter(({ type = '' }) => ['stat', 'gauge', 'bargauge'].includes(type))
+
+    assert.ok(tiles.length > 0)
+    for (const tile of tiles) assert.match(getColorWithoutData(tile), /^(?:orange|blue|text|transparent)$/, tile.title)
   })
 
   test(`in the Grafana dashboard ${title}, every panel has a sequential id and a description, and overlaps no other panel`, () => {

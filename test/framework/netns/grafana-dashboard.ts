@@ -2,6 +2,11 @@
 /** Extracts the queries of a Grafana dashboard and interpolates their variables as Grafana does. */
 
 type Target = Readonly<{ refId?: string; expr: string; instant?: boolean }>
+type FieldDefaults = Readonly<{
+  color?: Readonly<{ mode: string; fixedColor?: string }>
+  thresholds?: Readonly<{ steps: readonly Readonly<{ color: string }>[] }>
+  mappings?: readonly Readonly<{ options: Readonly<{ match?: string; result?: Readonly<{ color?: string }> }> }>[]
+}>
 export type GrafanaPanel = Readonly<{
   id?: number
   type?: string
@@ -9,6 +14,7 @@ export type GrafanaPanel = Readonly<{
   description?: string
   gridPos?: Readonly<Record<'x' | 'y' | 'w' | 'h', number>>
   targets: readonly Target[]
+  fieldConfig?: Readonly<{ defaults: FieldDefaults }>
   /** The panels of a collapsed row. */
   panels?: readonly GrafanaPanel[]
 }>
