@@ -77,7 +77,10 @@ after(() => {
   rmSync(home, { recursive: true, maxRetries: 5 })
 })
 
-/** Installs the working tree through a repository of its own, which is then deleted. npm fetches the libraries. */
+/**
+ * Installs the working tree through a repository of its own, which is then deleted. It uses the guide's options and the
+ * latest npm, whose rules are the strictest. npm fetches the libraries.
+ */
 function installFromGit(npm: string): void {
   const repository = mkdtempSync(join(tmpdir(), 'metallb-git-'))
   const env = { ...process.env, GIT_DIR: join(repository, '.git'), GIT_WORK_TREE: ROOT }
@@ -88,9 +91,13 @@ function installFromGit(npm: string): void {
     execSync(`git add --all && ${commit}`, { cwd: ROOT, env })
 
     const url = `git+${pathToFileURL(repository).href}`
-    execSync(`${npm} install --global --prefer-offline --prefix "${join(home, 'git')}" "${url}"`, {
-      cwd: home,
-      stdio: 'pipe',
+    const guide = readFileSync(join(ROOT, 'docs/guides/install-cli.md'), 'utf8')
+    const [, install] = /^npm (install .*) "git\+file:/m.exec(guide) ?? assert.fail('the guide has no such command')
+    const options = { cwd: home, stdio: 'pipe' } as const
+    execSync(`${npm} install --prefix latest --no-save --ignore-scripts npm@latest`, options)
+    execSync(`latest/node_modules/.bin/npm ${install} --prefer-offline --prefix git "${url}"`, {
+      ...options,
+      env: { ...process.env, NODE_USE_SYSTEM_CA: '1' },
     })
   } finally {
     rmSync(repository, { recursive: true })
