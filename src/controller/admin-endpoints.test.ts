@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { setImmediate as nextTurn } from 'node:timers/promises'
 import { buildCoreObject, buildPoolObject } from '../../test/framework/builders/model/kube-objects.ts'
+import { flushEventLoop } from '../../test/framework/fake/clock.ts'
 import { MemoryApiServer } from '../../test/framework/fake/memory-api-server.ts'
 import { registerK8sClientMetrics } from '../daemon/k8s-client-metrics.ts'
 import { systemClock } from '../lib/clock.ts'
@@ -101,8 +101,7 @@ test('admin endpoint "plan" lists the pending status writes', async () => {
   const gate = Promise.withResolvers<void>()
   api.writeBarrier = gate.promise
   api.apply(buildService('web'))
-  await nextTurn()
-  await nextTurn()
+  await flushEventLoop()
   const unassigned = { ips: [], pool: null, reason: null, message: null }
   const assigned = { ips: ['192.0.2.10'], pool: 'a', reason: 'Assigned', message: 'from pool a' }
   assert.deepEqual(read('plan'), { writes: [{ service: 'default/web', from: unassigned, to: assigned }] })

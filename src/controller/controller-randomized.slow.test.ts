@@ -6,6 +6,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { buildPoolObject } from '../../test/framework/builders/model/kube-objects.ts'
+import { flushEventLoop } from '../../test/framework/fake/clock.ts'
 import { SimControllerReplica } from '../../test/framework/fake/controller-replica.ts'
 import { MemoryApiServer } from '../../test/framework/fake/memory-api-server.ts'
 import { createSeededRandomInt, type RandomInt } from '../../test/framework/seeded-random.ts'
@@ -146,7 +147,7 @@ async function waitTicks(count: number): Promise<void> {
 async function waitUntilIdle({ controller }: SimControllerReplica): Promise<void> {
   for (let times = 0; times < 5; times++) {
     await controller.idle()
-    await waitTicks(10)
+    await flushEventLoop()
   }
 }
 

@@ -9,6 +9,7 @@ import {
   readAssignments,
   waitTicks,
 } from '../../test/framework/builders/ipam/leader-failover-fixture.ts'
+import { flushEventLoop } from '../../test/framework/fake/clock.ts'
 import { SimControllerReplica } from '../../test/framework/fake/controller-replica.ts'
 import { MemoryApiServer } from '../../test/framework/fake/memory-api-server.ts'
 import { createSeededRandomInt } from '../../test/framework/seeded-random.ts'
@@ -49,7 +50,7 @@ async function runRandomHistory(seed: number): Promise<void> {
   }
 
   for (const replica of replicas) replica.follow()
-  await waitTicks(10)
+  await flushEventLoop()
   const last = await startReplica()
   await last.lead()
   await waitUntilIdle(last)
@@ -72,7 +73,7 @@ function readUntouchedAssignments(api: MemoryApiServer): string[] {
 async function waitUntilIdle({ controller }: SimControllerReplica): Promise<void> {
   for (let times = 0; times < 5; times++) {
     await controller.idle()
-    await waitTicks(10)
+    await flushEventLoop()
   }
 }
 

@@ -8,8 +8,8 @@ import {
   createController,
   POOL,
   readAssignments,
-  waitTicks,
 } from '../../test/framework/builders/ipam/leader-failover-fixture.ts'
+import { flushEventLoop } from '../../test/framework/fake/clock.ts'
 import { SimControllerReplica } from '../../test/framework/fake/controller-replica.ts'
 import { MemoryApiServer } from '../../test/framework/fake/memory-api-server.ts'
 import { parseServiceStatus } from '../ipam/service-status.ts'
@@ -33,7 +33,7 @@ async function createFixture(...objects: readonly KubeObject[]) {
 
 test('Controller on standby neither reconciles nor writes', async () => {
   const { api, one } = await createFixture(buildService('web'))
-  await waitTicks(20)
+  await flushEventLoop()
   assert.deepEqual([api.statusWrites, one.controller.isLeader], [[], false])
 })
 
@@ -41,7 +41,7 @@ test('Controller writes nothing after a leader handover if all Services are up t
   const { api, one, two } = await createFixture(buildService('web'), buildService('db'))
   await one.lead()
   await one.controller.idle()
-  await waitTicks(50)
+  await flushEventLoop()
   await one.controller.stop()
   const before = readAssignments(api)
   const [writes, events] = [api.statusWrites.length, api.eventWrites.length]
@@ -58,9 +58,9 @@ test('Controller retries an in-flight status write with the same address after t
   const gate = Promise.withResolvers<void>()
   one.requestBarrier = gate.promise
   api.apply(buildService('web'))
-  await waitTicks(10)
+  await flushEventLoop()
   api.apply(buildService('web', { ports: [{ port: 81 }] }))
-  await waitTicks(10)
+  await flushEventLoop()
   one.requestBarrier = Promise.resolve()
   gate.resolve()
   await one.controller.idle()
@@ -78,7 +78,7 @@ test('Controller keeps an address written late by a paused leader and gives the 
   const oldWrite = Promise.withResolvers<void>()
   one.requestBarrier = oldWrite.promise
   api.apply(buildService('z'))
-  await waitTicks(10)
+  await flushEventLoop()
   api.delete('Service', 'default', 'z-gone')
 
   // It is paused, and misses Service a and the end of its Lease. The new leader's writes hang too.
@@ -87,15 +87,15 @@ test('Controller keeps an address written late by a paused leader and gives the 
   api.apply(buildService('a'))
   one.mayWrite = false
   await two.lead()
-  await waitTicks(10)
+  await flushEventLoop()
 
   oldWrite.resolve()
-  await waitTicks(10)
+  await flushEventLoop()
   assert.equal(getIp(api, 'z'), '192.0.2.10', 'the late write arrived')
 
   newWrites.resolve()
   await two.controller.idle()
-  await waitTicks(20)
+  await flushEventLoop()
   assert.deepEqual([getIp(api, 'a'), getIp(api, 'z')].toSorted(), ['192.0.2.10', '192.0.2.11'])
 
   one.follow()
@@ -115,7 +115,7 @@ test('Controller knows every stored address when its term begins, even if its wa
   lagTicks = 1000
   await one.lead()
   api.apply(buildService('z'))
-  await waitTicks(20)
+  await flushEventLoop()
   await one.controller.stop()
   assert.equal(getIp(api, 'z'), '192.0.2.10')
 
@@ -134,11 +134,11 @@ test('Controller adopts a free address that another writer assigned while its wr
   const gate = Promise.withResolvers<void>()
   one.requestBarrier = gate.promise
   api.apply(buildService('web'))
-  await waitTicks(10)
+  await flushEventLoop()
   const web = api.objects.get('Service/default/web')
   assert.ok(web)
   api.apply({ ...web, status: { loadBalancer: { ingress: [{ ip: '192.0.2.15' }] } } })
-  await waitTicks(10)
+  await flushEventLoop()
   gate.resolve()
   await one.controller.idle()
   assert.equal(getIp(api, 'web'), '192.0.2.15')
@@ -161,13 +161,13 @@ for (const { name, change } of CONFLICTING_CHANGES) {
     )
     await one.lead()
     await one.controller.idle()
-    await waitTicks(20)
+    await flushEventLoop()
     assert.deepEqual([getIp(api, 'web'), getIp(api, 'evil')], ['192.0.2.10', '192.0.2.10'])
     one.kill()
     api.apply(buildSharingService('evil', { ...change, year: 2020 }))
     await two.lead()
     await two.controller.idle()
-    await waitTicks(20)
+    await flushEventLoop()
     assert.deepEqual([getIp(api, 'web'), getIp(api, 'evil')], ['192.0.2.10', '192.0.2.11'])
   })
 }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { flushEventLoop } from '../../test/framework/fake/clock.ts'
 import { CoalescingTaskRunner } from './coalescing-task-runner.ts'
 
 test('CoalescingTaskRunner coalesces triggers into one run, and runs again if triggered during a run', async () => {
@@ -50,8 +51,7 @@ test('CoalescingTaskRunner runs nothing after close', async () => {
   })
   loop.trigger()
   loop.close()
-  await new Promise(setImmediate)
-  await new Promise(setImmediate)
+  await flushEventLoop()
   assert.equal(runs, 0)
 })
 

@@ -8,6 +8,7 @@ import {
   buildNodeObject,
   buildPoolObject,
 } from '../../test/framework/builders/model/kube-objects.ts'
+import { flushEventLoop } from '../../test/framework/fake/clock.ts'
 import { buildLink } from '../../test/framework/fake/link-builder.ts'
 import { MemoryApiServer } from '../../test/framework/fake/memory-api-server.ts'
 import { SimNeighborFastPath } from '../../test/framework/fake/neighbor-fast-path.ts'
@@ -111,8 +112,7 @@ test("the speaker's admin API and metrics show announced Services and skip reaso
   )
 
   api.delete('Service', 'default', 'web')
-  await new Promise(setImmediate)
-  await new Promise(setImmediate)
+  await flushEventLoop()
   assert.equal(await getAnnouncedSeries(), null)
   assert.deepEqual(
     getPlannedServices().map(({ service: name }: { service: string }) => name),

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { flushEventLoop } from '../../../test/framework/fake/clock.ts'
 import {
   AnnouncementIndex,
   type AnnouncementIndexHooks,
@@ -37,7 +38,7 @@ class TestClock implements Clock {
       this.fired++
       timer.fire()
     }
-    for (let tick = 0; tick < 5; tick++) await new Promise(setImmediate)
+    await flushEventLoop()
   }
 }
 

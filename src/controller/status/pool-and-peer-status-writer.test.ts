@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { setImmediate as nextIteration } from 'node:timers/promises'
 import { buildPoolObject, NAMESPACE } from '../../../test/framework/builders/model/kube-objects.ts'
+import { flushEventLoop } from '../../../test/framework/fake/clock.ts'
 import { MemoryApiServer } from '../../../test/framework/fake/memory-api-server.ts'
 import { waitTimerTicks } from '../../../test/framework/fake/timer-ticks.ts'
 import { ConfigObjectStatusCache } from '../../cluster-state/config-object-status-cache.ts'
@@ -106,7 +107,7 @@ for (const { end, writesAll } of [
     while (countWritten() === 0) await nextIteration()
     const countAtPause = countWritten()
     if (end !== 'nothing') status[end]()
-    for (let iteration = 0; iteration < 10; iteration++) await nextIteration()
+    await flushEventLoop()
 
     assert.ok(countAtPause < names.length)
     assert.equal(countWritten(), writesAll ? names.length : countAtPause)

@@ -14,7 +14,6 @@ import {
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { afterEach, test } from 'node:test'
-import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { KubeObject, ObjectWatchEvent } from '../../lib/kube-object.ts'
 import { CheckpointFile } from './checkpoint-file.ts'
 
@@ -112,16 +111,19 @@ test('CheckpointFile keeps the previous content if the process is killed during 
   const path = createTempPath()
   await writeCheckpoint(path, [applyEvent('a', 'x'.repeat(300_000))])
   const checkpoint = new CheckpointFile(path)
-  const writing = checkpoint.write(
-    Array.from({ length: 1000 }, (_, index) => applyEvent(`b${index}`, 'y'.repeat(1000))),
-  )
-  for (let tick = 0; tick < 3; tick++) await nextTurn()
-  assert.ok(existsSync(`${path}-journal`), 'the write must still be in progress')
   const killed = `${dirname(path)}-killed`
   cleanUps.push(() => rmSync(killed, { recursive: true, force: true }))
-  cpSync(dirname(path), killed, { recursive: true })
-  await writing
+  function* copyFilesDuringWrite() {
+    for (let index = 0; index < 1000; index++) {
+      if (index === 400) cpSync(dirname(path), killed, { recursive: true })
+      yield applyEvent(`b${index}`, 'y'.repeat(1000))
+    }
+  }
+
+  await checkpoint.write(copyFilesDuringWrite())
   checkpoint.close()
+
+  assert.ok(existsSync(join(killed, 'speaker-state-journal')), 'the write must have been in progress')
   assert.deepEqual(readValues(join(killed, 'speaker-state')), ['x'.repeat(300_000)])
 })
 
