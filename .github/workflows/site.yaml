@@ -17,7 +17,7 @@ jobs:
       contents: read
       pages: read # to find the site's base path
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - id: pages
@@ -26,7 +26,7 @@ jobs:
         env:
           DOCS_BASE: ${{ steps.pages.outputs.base_path }}/
           DOCS_REPOSITORY_URL: ${{ github.server_url }}/${{ github.repository }}
-      - uses: actions/upload-pages-artifact@v4
+      - uses: actions/upload-pages-artifact@v5
         with:
           path: build/site
 

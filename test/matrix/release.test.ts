@@ -22,7 +22,6 @@ import { E2E_TIMEOUT_MS } from '../framework/cluster/e2e-fixture.ts'
 import { type Registry, startClusterRegistry } from '../framework/cluster/registry.ts'
 import { CURRENT_BUILD } from '../framework/current-build.ts'
 import { extractCommands } from '../framework/doc-commands.ts'
-import { mention } from '../framework/mention.ts'
 import { pollUntil } from '../framework/netns/poll.ts'
 import { run } from '../framework/netns/run-command.ts'
 import { getSandboxDirectory } from '../framework/netns/sandbox.ts'
@@ -66,7 +65,6 @@ async function runInShell(line: string): Promise<string> {
     COSIGN_PASSWORD: 'test',
     TUF_ROOT: join(home, 'tuf'),
     HELM_CACHE_HOME: join(home, 'helm'),
-    NPM_TOKEN: '',
     npm_config_cache: join(home, 'npm-cache'),
     npm_config_prefix: join(home, 'npm'),
   }
@@ -188,7 +186,7 @@ test("the krew manifest points to the repository's release", () => {
   )
 })
 
-test('make publish-npm sends the package with the token, and nothing without one', async (t) => {
+test("make publish-npm sends the package with the user's login, and nothing without one", async (t) => {
   const received: unknown[] = []
   const server = createServer((request, response) => {
     if (request.method !== 'PUT') return void response.writeHead(404).end('{}')
@@ -199,8 +197,12 @@ test('make publish-npm sends the package with the token, and nothing without one
   })
   t.after(() => server.close())
   await once(server.listen(4873, '127.0.0.1'), 'listening')
-  const npmRegistry = 'npm_config_registry=http://127.0.0.1:4873/'
-  assert.match(await make('publish-npm', npmRegistry), mention('NPM_TOKEN', 'not set'))
-  await make('publish-npm', `${npmRegistry} NPM_TOKEN=secret`)
+  const npmrc = join(home, 'npmrc')
+  const variables = `npm_config_registry=http://127.0.0.1:4873/ npm_config_userconfig=${npmrc}`
+
+  await assert.rejects(make('publish-npm', variables), /ENEEDAUTH/)
+  appendFileSync(npmrc, '//127.0.0.1:4873/:_authToken=secret\n')
+  await make('publish-npm', variables)
+
   assert.deepEqual(received, [['Bearer secret', '@some-owner/metallb-ts', 'public']])
 })

@@ -21,15 +21,3 @@ for (const { name, tag, expected } of CASES) {
     assert.equal(stderr.includes(`expected v${version}`), expected !== 0)
   })
 }
-
-test('tools/release/publish npm publishes nothing without a token', () => {
-  const env = { ...process.env, NPM_TOKEN: '' }
-
-  const { status, stdout } = spawnSync(join(import.meta.dirname, 'publish'), ['npm'], { env, encoding: 'utf8' })
-
-  assert.equal(status, 0)
-  assert.equal(
-    stdout,
-    'NPM_TOKEN is not set, so the CLI is not published to npm. Users can install the tarball of the release.\n',
-  )
-})
