@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Runs the lifecycle test for one seed (docs/dev/testing.md#the-lifecycle-test). */
+/** Runs the lifecycle test for one seed (README.md). */
 import assert from 'node:assert/strict'
 import { cpSync, globSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
