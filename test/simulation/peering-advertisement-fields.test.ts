@@ -71,6 +71,14 @@ const AD_FIELDS: readonly Readonly<{
     expected: 50,
   },
   {
+    name: 'asPathPrepend',
+    spec: { asPathPrepend: 3 },
+    objects: [],
+    peer: {},
+    observe: (tor) => getRouteAttributes(tor)?.asPath,
+    expected: buildAsPath(LOCAL_ASN, LOCAL_ASN, LOCAL_ASN, LOCAL_ASN),
+  },
+  {
     name: 'asPrepend',
     spec: { asPrepend: { count: 2 } },
     objects: [],

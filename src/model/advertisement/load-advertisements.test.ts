@@ -137,6 +137,21 @@ const CASES: readonly Readonly<{ name: string; objects: readonly KubeObject[]; e
     expected: ['Community/x spec.communities[0].value invalidCommunity'],
   },
   {
+    name: 'loadConfig accepts asPathPrepend and asPrepend with the same count',
+    objects: [buildBgpAdvertisement('a', { ...wide, asPathPrepend: 2, asPrepend: { count: 2 } })],
+    expected: [],
+  },
+  {
+    name: 'loadConfig rejects asPathPrepend and asPrepend with different counts',
+    objects: [buildBgpAdvertisement('a', { ...wide, asPathPrepend: 3, asPrepend: { count: 2 } })],
+    expected: ['BGPAdvertisement/a spec.asPrepend conflictingPrepend'],
+  },
+  {
+    name: 'loadConfig rejects asPathPrepend together with asPrepend.asn',
+    objects: [buildBgpAdvertisement('a', { ...wide, asPathPrepend: 2, asPrepend: { count: 2, asn: 7 } })],
+    expected: ['BGPAdvertisement/a spec.asPrepend conflictingPrepend'],
+  },
+  {
     name: 'loadConfig rejects an aggregationLength of 33',
     objects: [buildBgpAdvertisement('a', { ...wide, aggregationLength: 33 })],
     expected: ['BGPAdvertisement/a spec.aggregationLength invalidAggregationLength'],

@@ -81,6 +81,16 @@ const CASES: readonly Readonly<{ name: string; objects: readonly KubeObject[]; e
     expected: ['spec.interface conflictingPeerAddress'],
   },
   {
+    name: 'loadConfig rejects a line break in interface',
+    objects: buildPeerObjects({ peerAddress: unset, interface: 'eth0\r' }),
+    expected: ['spec.interface invalidDeviceName'],
+  },
+  {
+    name: 'loadConfig rejects a line break in vrf',
+    objects: buildPeerObjects({ vrf: 'red\n' }),
+    expected: ['spec.vrf invalidDeviceName'],
+  },
+  {
     name: 'loadConfig rejects a hostname as peerAddress',
     objects: buildPeerObjects({ peerAddress: 'router1' }),
     expected: ['spec.peerAddress invalidIp'],
