@@ -45,6 +45,7 @@ type Behavior = {
   /** FRR's summary of the second peer. */
   secondPeer: object
   logLevel?: string
+  speakerFlags?: readonly string[]
   /** Returns the log lines of a new speaker. The default is SESSIONS_UP. */
   readLog?: () => readonly string[]
   /** Why vtysh cannot be run. */
@@ -170,13 +171,13 @@ export class FakeRevertCluster {
   }
 
   #buildSpeakers(strategy: string) {
-    const { version, bgpMode, logLevel = 'info' } = this.behavior
+    const { version, bgpMode, logLevel = 'info', speakerFlags = [] } = this.behavior
     const env = [{ name: 'METALLB_BGP_TYPE', value: bgpMode }]
     const speaker = {
       name: 'speaker',
       image: `quay.io/metallb/speaker:v${version}`,
       env,
-      args: [`--log-level=${logLevel}`],
+      args: [`--log-level=${logLevel}`, ...speakerFlags],
     }
     const containers = bgpMode === 'frr' ? [speaker, { name: 'frr' }] : [speaker]
     return {

@@ -62,6 +62,49 @@ for (const { name, states, hasBfd, reason } of WAIT_CASES) {
   })
 }
 
+const FRR_WRITES = { verb: 'create', resource: FRR_CONFIGURATIONS.plural } as const
+
+for (const code of ['unavailable', 'notFound'] as const) {
+  test(`runRevert deletes no speaker while a write of an FRRConfiguration fails with ${code}`, async () => {
+    const cluster = createCluster(['ready', 'ready'])
+    cluster.api.fail(FRR_WRITES, code)
+
+    assert.equal(await cluster.run(), 2)
+
+    assert.match(cluster.context.stderr, /timed out after 30 s waiting for frr-k8s's webhook/)
+    assert.deepEqual(listDeletions(cluster), [])
+  })
+}
+
+for (const { name, code, times } of [
+  { name: 'has become reachable', code: 'unavailable', times: 5 },
+  { name: 'denies the probe', code: 'forbidden', times: Infinity },
+] as const) {
+  test(`runRevert replaces the speakers, and stores no FRRConfiguration, if frr-k8s's webhook ${name}`, async () => {
+    const cluster = createCluster(['ready', 'ready'])
+    cluster.api.fail(FRR_WRITES, code, { times })
+
+    assert.equal(await cluster.run(), 0)
+
+    assert.deepEqual(listDeletions(cluster), ['old-n1', 'old-n2'])
+    assert.equal(cluster.api.get(FRR_CONFIGURATIONS, { namespace, name: 'metallb-revert-probe' }), undefined)
+  })
+}
+
+test('runRevert waits for the webhook of an external frr-k8s in its namespace', async () => {
+  const cluster = new FakeRevertCluster({ bgpMode: 'frr-k8s', speakerFlags: ['--frrk8s-namespace=routing'] })
+  const external = { ...FRR, namespace: 'routing' }
+  cluster.api.put(DAEMON_SETS, { ...buildDaemonSet(), metadata: external, status: { desiredNumberScheduled: 1 } })
+  const metadata = { namespace: 'routing', name: 'frr-n1', labels: LABELS, ownerReferences: [external] }
+  cluster.api.put(PODS, { metadata, spec: { nodeName: 'n1' }, status: POD_STATUSES.ready })
+  cluster.api.fail({ ...FRR_WRITES, namespace: 'routing' }, 'unavailable')
+
+  assert.equal(await cluster.run(), 2)
+
+  assert.match(cluster.context.stderr, /waiting for frr-k8s's webhook/)
+  assert.deepEqual(listDeletions(cluster), [])
+})
+
 test('runRevert does not wait for frr-k8s on a skipped node, and asks its other Pods for the routes', async () => {
   const cluster = createCluster(['ready', 'pending'])
 

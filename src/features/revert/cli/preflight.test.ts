@@ -22,6 +22,8 @@ const TARGET: RevertTarget = {
   repeatsGratuitousArp: false,
 }
 const NATIVE = { bgpMode: 'native' } as const
+const LATEST = { version: '0.16.2', bgpMode: 'frr-k8s' } as const
+const SELECTOR = { serviceSelectors: [{ matchLabels: { a: 'b' } }] }
 
 type Extras = Readonly<{
   annotations?: Record<string, string>
@@ -45,10 +47,12 @@ const profile = defineBuilder('metallb.io/v1beta1', 'BFDProfile')
 const community = defineBuilder('metallb.io/v1beta1', 'Community')
 const reservation = defineBuilder('ipam.metallb.io/v1alpha1', 'AddressReservation')
 const node = defineBuilder('v1', 'Node')
-const secret = (type: string, key: string) => defineBuilder('v1', 'Secret')('s', {}, { type, data: { [key]: 'eA==' } })
-const service = (spec: object, annotations: Record<string, string> = {}) =>
+const secret = (type: string, key: string, password = 'x') =>
+  defineBuilder('v1', 'Secret')('s', {}, { type, data: { [key]: btoa(password) } })
+const service = (spec: object, annotations: Record<string, string> = {}, labels: Record<string, string> = {}) =>
   defineBuilder('v1', 'Service', { type: 'LoadBalancer', ports: [{ port: 80 }] })('web', spec, {
     annotations,
+    labels,
     status: { loadBalancer: { ingress: [{ ip: '192.0.2.1' }] } },
   })
 
@@ -90,7 +94,62 @@ function assertResults(results: readonly string[], expected: RegExp | undefined)
   if (expected) assert.match(results.join(''), expected)
 }
 
+const PREPENDING = [pool('a'), bgp('long', { asPathPrepend: 3, peers: ['a'] })]
+const PREPEND_CASES: readonly Case[] = [
+  { name: 'asPathPrepend in frr-k8s mode', objects: PREPENDING, target: LATEST },
+  { name: 'asPathPrepend in a version that drops it', objects: [...PREPENDING, bgp('b')] },
+  ...(['native', 'frr'] as const).map((bgpMode) => ({
+    name: `asPathPrepend in ${bgpMode} mode`,
+    objects: PREPENDING,
+    target: { ...LATEST, bgpMode },
+    expected: new RegExp(`^BGPAdvertisement long spec\\.asPathPrepend: ${bgpMode} mode rejects`),
+  })),
+  ...[
+    { name: 'another prepend', others: [bgp('b', { asPathPrepend: 1 })], expected: /long .* differs from that of b/ },
+    { name: 'no prepend', others: [bgp('b')], expected: /long .* differs from that of b/ },
+    { name: 'only asPrepend', others: [bgp('b', { asPrepend: { count: 3 } })], expected: /differs/ },
+    { name: 'the same prepend', others: [bgp('b', { asPathPrepend: 3 })] },
+    { name: 'other peers', others: [bgp('b', { peers: ['b'] })] },
+    { name: 'other pools', others: [IPV6_POOL, bgp('b', { ipAddressPools: ['none'] })] },
+    { name: 'other prefixes', others: [bgp('b', { aggregationLength: 24 })] },
+    { name: 'other nodes', others: [node('n1'), bgp('b', { nodeSelectors: [{ matchLabels: { a: 'b' } }] })] },
+    { name: 'other Services', others: [bgp('b', SELECTOR), service({})] },
+    { name: 'a common Service', others: [bgp('b', SELECTOR), service({}, {}, { a: 'b' })], expected: /differs/ },
+  ].map(({ name, others, ...rest }) => ({
+    name: `asPathPrepend beside an advertisement with ${name}`,
+    objects: [...PREPENDING, ...others],
+    target: LATEST,
+    ...rest,
+  })),
+]
+
+const ECHOED_SECRET = [peer('a', { passwordSecret: { name: 's' } }), secret(BASIC_AUTH, 'password', 'x\n')]
+const PASSWORD_CASES: readonly Case[] = [
+  { name: 'a newline after a password in 0.16.2', objects: ECHOED_SECRET, target: LATEST },
+  {
+    name: 'a newline after the password of a Secret in a later version',
+    objects: ECHOED_SECRET,
+    target: { version: '0.16.3' },
+    expected: /^BGPPeer a spec\.passwordSecret: the password in Secret s contains a line break/,
+  },
+  {
+    name: 'a newline after an inline password in a later version',
+    objects: [peer('a', { password: 'x\n' })],
+    target: { version: '0.17.0' },
+    expected: /^BGPPeer a spec\.password: it contains a line break/,
+  },
+  {
+    name: 'a newline in a Secret that only frr-k8s reads',
+    objects: ECHOED_SECRET,
+    target: { ...LATEST, version: '0.17.0', passesSecretsThrough: true },
+  },
+  { name: 'a newline after a password in native mode', objects: ECHOED_SECRET, target: NATIVE, expected: /whitespace/ },
+  { name: 'a space within a password in native mode', objects: [peer('a', { password: 'x y' })], target: NATIVE },
+]
+
 const BLOCKER_CASES: readonly Case[] = [
+  ...PREPEND_CASES,
+  ...PASSWORD_CASES,
   { name: 'a plain configuration in native mode', objects: [pool('a'), peer('a'), bgp('a'), l2('a')], target: NATIVE },
   {
     name: 'a pool that replaces another',
@@ -220,7 +279,8 @@ for (const { name, objects, target, expected } of BLOCKER_CASES) {
   })
 }
 
-const SELECTOR = { serviceSelectors: [{ matchLabels: { a: 'b' } }] }
+const SHARING = { 'metallb.io/allow-shared-ip': 'dns' }
+const PREFERENCE = { preferredNodeSelectors: [{ weight: 50, preference: { matchLabels: { a: 'b' } } }] }
 const REQUEST = { 'metallb.io/loadBalancerIPs': '192.0.2.1' }
 const LOSS_CASES: readonly Case[] = [
   {
@@ -241,6 +301,25 @@ const LOSS_CASES: readonly Case[] = [
     objects: [l2('a', SELECTOR)],
     target: { version: '0.15.3' },
     expected: /serviceSelectors/,
+  },
+  { name: 'preferredNodeSelectors in 0.16.2', objects: [l2('a', PREFERENCE)], target: LATEST },
+  { name: 'preferredNodeSelectors in 0.16.1', objects: [l2('a', PREFERENCE)], expected: /preferredNodeSelectors/ },
+  { name: 'asPathPrepend in 0.16.2', objects: PREPENDING, target: LATEST },
+  { name: 'asPathPrepend in 0.16.1', objects: PREPENDING, expected: /spec\.asPathPrepend is dropped/ },
+  {
+    name: 'a shared address with serviceSelectors in 0.16.2',
+    objects: [pool('a'), l2('a', SELECTOR), l2('b'), service({}, SHARING, { a: 'b' })],
+    target: LATEST,
+    expected: /^Service metallb-system\/web: not announced on Layer 2, because it has allow-shared-ip/,
+  },
+  {
+    name: 'a shared address with serviceSelectors in 0.16.1',
+    objects: [pool('a'), l2('a', SELECTOR), service({}, SHARING, { a: 'b' })],
+  },
+  {
+    name: 'a shared address with serviceSelectors for other Services',
+    objects: [pool('a'), l2('a', SELECTOR), l2('b'), service({}, SHARING)],
+    target: LATEST,
   },
   { name: 'a reservation', objects: [reservation('door')], expected: /^AddressReservation door: ignored/ },
   {
