@@ -42,11 +42,11 @@ const HELP: CommandHelp = {
   examples: [
     {
       comment: 'Show what speaks against the revert, and the plan',
-      args: 'revert-to-metallb metallb metallb/metallb --chart-version 0.16.1 -f old-values.yaml --dry-run',
+      args: 'revert-to-metallb metallb metallb/metallb --chart-version 0.16.2 -f old-values.yaml --dry-run',
     },
     {
       comment: 'Revert without a confirmation prompt, and pass a flag on to Helm',
-      args: 'revert-to-metallb metallb metallb/metallb --chart-version 0.16.1 -f old-values.yaml --yes -- --timeout 10m',
+      args: 'revert-to-metallb metallb metallb/metallb --chart-version 0.16.2 -f old-values.yaml --yes -- --timeout 10m',
     },
     { comment: 'Check a cluster without Helm', args: 'revert-to-metallb --check-manifests metallb-native.yaml' },
   ],

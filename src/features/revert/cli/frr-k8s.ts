@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Restores frr-k8s in a revert, and finds out what downtime it causes with BFD. Every function throws KubeError. */
-import { ignoreNotFound } from '../../../kube/api.ts'
+import { hasKubeErrorCode, ignoreNotFound } from '../../../kube/api.ts'
 import { BGP_PEERS, DAEMON_SETS, NODES, SERVICE_BGP_STATUSES } from '../../../kube/api-resources.ts'
 import { FRR_CONFIGURATIONS, parseDaemonSetExcludedNodes, RETIRED_BY_ANNOTATION } from '../../../kube/frr-k8s.ts'
-import { deleteObject, updateObject } from '../../../kube/objects.ts'
+import { createObject, deleteObject, updateObject } from '../../../kube/objects.ts'
 import { getNodesMatchingObjectSelectors } from '../../../model/config/config-error-scope.ts'
 import { LabelIndex } from '../../../model/label-index.ts'
 import { parseNode } from '../../../model/node/node.ts'
@@ -35,6 +35,28 @@ export async function cancelFrrRemoval(
   const template = { ...spec?.template, spec: { ...spec?.template.spec, affinity } }
   const object = { metadata: { ...metadata, annotations }, spec: { ...spec, template } }
   await updateObject(api, DAEMON_SETS, { namespace, name: metadata?.name ?? '', object })
+}
+
+/**
+ * Returns why MetalLB's speakers could not hand their routes to frr-k8s yet, or null if they can. A dry run of their
+ * write passes through frr-k8s's webhook, whichever workload serves it. Throws KubeError `unavailable` while the API
+ * server cannot reach that webhook.
+ */
+export async function probeFrrWebhook({ api, namespace }: Installation, target: RevertTarget): Promise<string | null> {
+  try {
+    await createObject(api, FRR_CONFIGURATIONS, {
+      namespace: target.frrK8sNamespace ?? namespace,
+      query: { dryRun: 'All' },
+      object: { metadata: { name: 'metallb-revert-probe' }, spec: {} },
+    })
+  } catch (thrown) {
+    if (hasKubeErrorCode(thrown, 'notFound')) return 'the API server does not serve FRRConfigurations'
+
+    // A denial of this object says nothing about those of the speakers, and waiting would not change it.
+    if (!hasKubeErrorCode(thrown, 'forbidden', 'invalid', 'alreadyExists')) throw thrown
+  }
+
+  return null
 }
 
 /** Returns the nodes on which our speaker has the BFD port, without which the target's frr-k8s cannot become ready. */

@@ -8,6 +8,8 @@ import { type ContainerFields, WorkloadFields } from '../../../model/object-sche
 
 const BGP_MODES = ['native', 'frr', 'frr-k8s'] as const
 const OLDEST_VERSION = '0.13.2'
+/** The newest version of MetalLB whose fields and rules the preflight knows. */
+export const NEWEST_KNOWN_VERSION = '0.16.2'
 /** Matches a tag such as `v0.16.1` or `0.16.1-rc1`, and captures `major.minor.patch`. */
 const VERSION_TAG = /^v?(\d{1,4}\.\d{1,4}\.\d{1,4})(?:$|[-+])/
 
@@ -25,13 +27,18 @@ export type RevertTarget = Readonly<{
   passesSecretsThrough: boolean
   /** Whether the log is the only evidence of BGP sessions, and its level omits them. */
   hidesSessions: boolean
-  /** Whether the speakers have --gratuitous-arp-interval, which MetalLB added after 0.16.1. */
+  /** Whether the speakers have --gratuitous-arp-interval, which MetalLB added in 0.16.2. */
   repeatsGratuitousArp: boolean
 }>
 
 /** Returns whether the target is at least the given MetalLB version. */
 export function isAtLeast({ version }: Pick<RevertTarget, 'version'>, minimum: string): boolean {
   return version.localeCompare(minimum, 'en', { numeric: true }) >= 0
+}
+
+/** Returns whether the target is newer than every version that the preflight knows. */
+export function isUnknownVersion({ version }: RevertTarget): boolean {
+  return !isAtLeast({ version: NEWEST_KNOWN_VERSION }, version)
 }
 
 type Container = v.InferOutput<typeof ContainerFields>
@@ -102,6 +109,6 @@ function findVersion(daemonSet: unknown, givenVersion: string | undefined): stri
     givenVersion === undefined
       ? `the speaker image ${quoteUserString(image)} is not recognizable as MetalLB ${OLDEST_VERSION} or later. ` +
         "Check that the chart or the manifests are MetalLB's. If they are, name the version with --metallb-version"
-      : `--metallb-version must be a version from ${OLDEST_VERSION} on, such as 0.16.1`
+      : `--metallb-version must be a version from ${OLDEST_VERSION} on, such as ${NEWEST_KNOWN_VERSION}`
   throw new OperationalError({ code: 'unknownTarget' }, message)
 }
