@@ -23,7 +23,7 @@ spec:
   peers: [router-2]
   ipAddressPools: [routed]
   communities: [from-cluster]
-  asPrepend: {count: 2}
+  asPathPrepend: 2
   med: 50
 ---
 # localPref is only sent within one AS, so only the router in our AS gets it.

@@ -36,8 +36,7 @@ spec:
           operator: NotIn
           values:
             - zone-a
-  asPrepend:
-    count: 2
+  asPathPrepend: 2
 ---
 # Each zone has a router, and the nodes of the zone have a session with it. The routers tell each other their routes.
 apiVersion: metallb.io/v1beta2

@@ -65,14 +65,14 @@ const CASES = [
     code: 'localPrefOnEbgp',
     objects: [...PREFERS, ...buildPeers(1)],
     expected:
-      'localPref 7 has no effect. It is sent only to iBGP peers, and all selected peers use eBGP (BGPPeer p1). Use med, asPrepend or a community instead.',
+      'localPref 7 has no effect. It is sent only to iBGP peers, and all selected peers use eBGP (BGPPeer p1). Use med, asPathPrepend or a community instead.',
   },
   {
     name: 'two peers',
     code: 'localPrefOnEbgp',
     objects: [...PREFERS, ...buildPeers(2)],
     expected:
-      'localPref 7 has no effect. It is sent only to iBGP peers, and all selected peers use eBGP (BGPPeers p1 and p2). Use med, asPrepend or a community instead.',
+      'localPref 7 has no effect. It is sent only to iBGP peers, and all selected peers use eBGP (BGPPeers p1 and p2). Use med, asPathPrepend or a community instead.',
   },
   {
     name: 'one peer',

@@ -75,7 +75,7 @@ function checkLocalPref({ localPref }: BgpAdvertisement, peers: readonly Peer[],
   const names = peers.map(({ name }) => name)
   const message =
     `localPref ${localPref} has no effect. It is sent only to iBGP peers, and all selected peers use eBGP (${formatNamedList('BGPPeer', names)}). ` +
-    'Use med, asPrepend or a community instead.'
+    'Use med, asPathPrepend or a community instead.'
   reporter.warning('localPrefOnEbgp', 'spec.localPref', message)
 }
 

@@ -25,6 +25,7 @@ export const CONFIG_PROBLEM_CODES = [
   'multihopToInternalPeer',
   'missingPeerAddress',
   'conflictingPeerAddress',
+  'invalidDeviceName',
   'invalidIp',
   'invalidDuration',
   'invalidHoldTime',
@@ -48,6 +49,7 @@ export const CONFIG_PROBLEM_CODES = [
   'selectorsWithAggregation',
   'aggregationExceedsPool',
   'localPrefConflict',
+  'conflictingPrepend',
   'prependsPeerAsn',
   'echoWithIpv6',
   // Warnings

@@ -42,6 +42,7 @@ export function parseBgpPeer(object: KubeObject, context: BgpPeerContext, report
   const remoteAs = parseRemoteAs(spec, reporter)
   const hasEndpoint = checkEndpoint(spec, reporter)
   const address = spec.peerAddress ? readIp(spec.peerAddress, 'peerAddress', reporter) : null
+  checkDeviceNames(spec, reporter)
   checkProfile(spec, context, reporter)
 
   const peer = {
@@ -104,6 +105,17 @@ function checkEndpoint({ peerAddress, interface: device }: Spec, reporter: Probl
     reporter.error('conflictingPeerAddress', 'spec.interface', message)
   }
   return Boolean(peerAddress) !== Boolean(device)
+}
+
+/** Reports a line break in the name of a network device, such as the one at the end of a YAML block scalar. */
+function checkDeviceNames(spec: Spec, reporter: ProblemReporter): void {
+  for (const key of ['interface', 'vrf'] as const) {
+    const name = spec[key] ?? ''
+    if (!/[\r\n]/.test(name)) continue
+
+    const message = `${key} ${quoteUserString(name)} contains a line break, which no device name can have. Remove the line break.`
+    reporter.error('invalidDeviceName', `spec.${key}`, message)
+  }
 }
 
 /**
