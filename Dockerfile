@@ -5,25 +5,30 @@
 # Every RUN instruction runs on the build platform and cross-compiles, so the host needs no binfmt_misc handler. The
 # stages that change least often come first. The syntax is limited to what buildah 1.28 (Debian 12) understands.
 
-# Must be Debian 12. It supplies the compilers and the apt sources; the images themselves start from scratch.
+# Must be Debian 12. It supplies the libraries and the apt sources; the images themselves start from scratch.
 ARG BASE_IMAGE=docker.io/library/debian:12-slim
 
 FROM --platform=$BUILDPLATFORM $BASE_IMAGE AS toolchain
 RUN apt-get update \
-  && DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends ca-certificates gcc libc6-dev npm
+  && DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends \
+    binutils ca-certificates libatomic1 libc6-dev npm
 WORKDIR /src
 
-# The cross compiler, the npm packages, and the pinned Node with its shared libraries.
+# The tools for cross-compiling, the npm packages, the pinned Node with its shared libraries, and the compiler.
 FROM toolchain AS dependencies
 ARG TARGETARCH
 ENV IMAGE_ARCH=$TARGETARCH
 COPY deploy/image/build-step /usr/local/bin/
-RUN build-step cross-compiler
+RUN build-step cross-tools
 COPY package.json package-lock.json .npmrc ./
 RUN build-step npm-packages
-# A new value downloads Debian's libraries again, with their security updates. `make release` passes the date.
+# A new value downloads Debian's libraries and the compiler again, with their updates. `make release` passes the date.
 ARG LIBRARIES_DATE=
 RUN build-step system-layer
+# GCC 16 comes from a newer suite of the same Debian mirror, and compiles against the C library of Debian 12.
+COPY tools/third-party/build-go.sh tools/third-party/debian.sh tools/third-party/retry tools/third-party/unpack-gcc \
+  tools/third-party/
+RUN build-step compiler
 
 FROM dependencies AS debug-tools
 COPY deploy/image/tcpdump-shim.c deploy/image/

@@ -7,6 +7,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
 import { CURRENT_BUILD } from '../framework/current-build.ts'
+import { assertBuiltWithGcc16 } from '../framework/image-compiler.ts'
 import { mention } from '../framework/mention.ts'
 import { SEARCH_PATH } from '../framework/netns/run-command.ts'
 
@@ -111,6 +112,10 @@ for (const { file, isFortified = true } of [
     )
   })
 }
+
+test("the images' C code is compiled by GCC 16, and needs no newer glibc than they contain", () => {
+  assertBuiltWithGcc16(join(debug.folder, 'root'))
+})
 
 test('the controller and speaker images contain the vtysh shim', () => {
   for (const image of [controller, speaker]) {

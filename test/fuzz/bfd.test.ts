@@ -58,13 +58,11 @@ const corpus = join(directory, 'corpus')
 test('the BFD fuzz target builds with clang', () => {
   const parts = ['bfd', 'bfd-auth', 'siphash', 'bfd-echo-frame']
   const sources = ['test/fuzz/bfd.fuzz.c', ...parts.map((part) => `src/os/native/${part}.c`)]
-  const flags = ['-g', '-O1', '-std=c2x', '-Wall', '-Wextra', '-Werror', '-fsanitize=fuzzer,address,undefined']
+  const flags = ['-g', '-O1', '-std=c23', '-Wall', '-Wextra', '-Werror', '-fsanitize=fuzzer,address,undefined']
   try {
-    execFileSync('clang', [...flags, '-fno-sanitize-recover=all', ...sources, '-o', fuzzerPath], { cwd: ROOT })
+    execFileSync('clang-22', [...flags, '-fno-sanitize-recover=all', ...sources, '-o', fuzzerPath], { cwd: ROOT })
   } catch (error) {
-    assert.fail(
-      `clang is missing or cannot build the fuzz target; install it with: apt-get install clang (${String(error)})`,
-    )
+    assert.fail(`clang-22 is missing or cannot build the fuzz target; install it with: make prepare (${String(error)})`)
   }
 })
 

@@ -59,12 +59,10 @@ function buildFuzzTarget(
 ): void {
   const native = readdirSync(join(ROOT, 'src/os/native')).filter((file) => file.endsWith('.c') && files.test(file))
   const sources = [`test/fuzz/${name}.fuzz.c`, ...native.map((file) => `src/os/native/${file}`)]
-  const flags = ['-g', '-O1', '-std=gnu2x', '-Wall', '-Wextra', '-Werror', '-pthread', `-fsanitize=${sanitizers}`]
+  const flags = ['-g', '-O1', '-std=gnu23', '-Wall', '-Wextra', '-Werror', '-pthread', `-fsanitize=${sanitizers}`]
   try {
-    execFileSync('clang', [...flags, '-fno-sanitize-recover=all', ...sources, '-o', fuzzerPath], { cwd: ROOT })
+    execFileSync('clang-22', [...flags, '-fno-sanitize-recover=all', ...sources, '-o', fuzzerPath], { cwd: ROOT })
   } catch (error) {
-    assert.fail(
-      `clang is missing or cannot build the fuzz target; install it with: apt-get install clang (${String(error)})`,
-    )
+    assert.fail(`clang-22 is missing or cannot build the fuzz target; install it with: make prepare (${String(error)})`)
   }
 }

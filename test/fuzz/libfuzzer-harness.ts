@@ -34,12 +34,12 @@ export function defineParserFuzzTests(
 
   void test(`the fuzz target of ${name}.c builds with clang`, () => {
     const sources = [`test/fuzz/${name}.fuzz.c`, ...options.sources]
-    const flags = ['-g', '-O1', '-std=c2x', '-Wall', '-Wextra', '-Werror', '-fsanitize=fuzzer,address,undefined']
+    const flags = ['-g', '-O1', '-std=c23', '-Wall', '-Wextra', '-Werror', '-fsanitize=fuzzer,address,undefined']
     try {
-      execFileSync('clang', [...flags, '-fno-sanitize-recover=all', ...sources, '-o', fuzzerPath], { cwd: ROOT })
+      execFileSync('clang-22', [...flags, '-fno-sanitize-recover=all', ...sources, '-o', fuzzerPath], { cwd: ROOT })
     } catch (error) {
       assert.fail(
-        `clang is missing or cannot build the fuzz target; install it with: apt-get install clang (${String(error)})`,
+        `clang-22 is missing or cannot build the fuzz target; install it with: make prepare (${String(error)})`,
       )
     }
   })

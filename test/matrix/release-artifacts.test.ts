@@ -10,6 +10,7 @@ import { after, before, test } from 'node:test'
 import { parse } from 'yaml'
 import { runHelm } from '../../tools/generate/render-chart.ts'
 import { CURRENT_BUILD } from '../framework/current-build.ts'
+import { assertBuiltWithGcc16 } from '../framework/image-compiler.ts'
 import { mention } from '../framework/mention.ts'
 import { waitUntil } from '../framework/netns/poll.ts'
 
@@ -145,6 +146,12 @@ for (const architecture of ARCHITECTURES) {
         wanted,
       )
     }
+  })
+}
+
+for (const [index, architecture] of ARCHITECTURES.entries()) {
+  test(`the C code of the ${architecture} images is compiled by GCC 16, and needs no newer glibc than they contain`, () => {
+    assertBuiltWithGcc16(unpack(listPlatformImages(`${IMAGES[1]}-debug`)[index] ?? assert.fail()))
   })
 }
 

@@ -201,7 +201,8 @@ function buildImageLauncher(): string {
   const launcher = join(home, 'metallb')
   const source = readFileSync(join(ROOT, 'deploy/image/launcher.c'), 'utf8').replace('/usr/lib/metallb', home)
   rmSync(launcher)
-  execFileSync('gcc', ['-x', 'c', '-o', launcher, '-'], { input: source })
+  const gcc = execFileSync(join(ROOT, 'tools/third-party/unpack-gcc'), { encoding: 'utf8' }).trim()
+  execFileSync(gcc, ['-std=gnu23', '-x', 'c', '-o', launcher, '-'], { input: source })
   return launcher
 }
 

@@ -16,6 +16,7 @@ export const WEB_IMAGE = 'localhost/metallb-lab/web:1'
 export const DOWNLOAD_IMAGE = 'localhost/metallb-lab/download:1'
 
 const IMAGE_DIRECTORY = join(import.meta.dirname, '../../../build/image')
+const UNPACK_GCC = join(import.meta.dirname, '../../../tools/third-party/unpack-gcc')
 
 /** Suffix of the project's images: empty for the release images, or `-debug` for those with troubleshooting tools. */
 export type ImageVariant = '' | '-debug'
@@ -61,7 +62,8 @@ async function buildImage(directory: string, tag: string, source?: readonly stri
   mkdirSync(files)
 
   const input = source ?? [join(import.meta.dirname, `${name}.c`)]
-  await run(['gcc', '-O2', '-Wall', '-static', '-s', '-o', join(files, name), ...input])
+  const gcc = (await run([UNPACK_GCC])).trim()
+  await run([gcc, '-std=gnu23', '-O2', '-Wall', '-static', '-s', '-o', join(files, name), ...input])
   return packImage(files, tag, `/${name}`)
 }
 

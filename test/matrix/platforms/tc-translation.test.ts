@@ -27,7 +27,8 @@ before(async () => {
   const program = join(fixture.cluster.getRunDirectory('node-2'), 'translate.o')
   const addresses = [`-DSERVICE=${parseIp(WEB.address)?.bits}u`, `-DPOD=${parseIp(WEB.podIp)?.bits}u`]
   await run([
-    'clang',
+    'clang-22',
+    '-std=gnu23',
     '-O2',
     '-target',
     'bpfel',
