@@ -4,18 +4,14 @@
 #include <grp.h>
 #include <unistd.h>
 
-int initgroups(const char *user, gid_t group) {
-  (void)user;
-  (void)group;
+int initgroups([[maybe_unused]] const char *user, [[maybe_unused]] gid_t group) {
   return 0;
 }
 
-int setgid(gid_t group) {
-  (void)group;
+int setgid([[maybe_unused]] gid_t group) {
   return 0;
 }
 
-int setuid(uid_t user) {
-  (void)user;
+int setuid([[maybe_unused]] uid_t user) {
   return 0;
 }

@@ -82,7 +82,7 @@ static void measure_latency(int count) {
     until_read[i] = now_ns() - start;
     arrival[i] = (arrived ? arrived : start + LOST_NS) - start;
     struct timespec pause = {0, 200000}; /* like real requests, each finds the responder idle */
-    nanosleep(&pause, NULL);
+    nanosleep(&pause, nullptr);
   }
   print_percentiles(until_read, count);
   print_percentiles(arrival, count);

@@ -48,7 +48,7 @@ int main(int argc, char **argv) {
   if (fd < 0) return perror("arp-control"), 1;
   puts("ready");
   fflush(stdout);
-  uint8_t frame[FRAME_BYTES] = {0};
+  uint8_t frame[FRAME_BYTES] = {};
   while (recv(fd, frame, sizeof frame, 0) >= 0) {
     memcpy(frame, frame + SENDER_MAC, 6);
     memcpy(frame + 6, OWN_MAC, 6);

@@ -76,7 +76,7 @@ static int receive_frame(int64_t offset) {
 static int open_socket(const char *name) {
   struct sockaddr_ll address = {
       .sll_family = AF_PACKET, .sll_protocol = htons(ETH_P_ARP), .sll_ifindex = (int)if_nametoindex(name)};
-  struct ifreq query = {0};
+  struct ifreq query = {};
   int buffer = 16 << 20, on = 1;
   fd = socket(AF_PACKET, SOCK_RAW, 0);
   strncpy(query.ifr_name, name, IFNAMSIZ - 1);
@@ -109,7 +109,7 @@ int main(int argc, char **argv) {
       struct timespec left = {0, due > now ? due - now : 0};
       left.tv_sec = left.tv_nsec / 1000000000, left.tv_nsec %= 1000000000;
       struct pollfd ready = {.fd = fd, .events = POLLIN};
-      ppoll(&ready, 1, &left, NULL);
+      ppoll(&ready, 1, &left, nullptr);
       int64_t offset = now_ns(CLOCK_MONOTONIC) - now_ns(CLOCK_REALTIME);
       while (receive_frame(offset)) continue;
       now = now_ns(CLOCK_MONOTONIC);

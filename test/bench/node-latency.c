@@ -66,7 +66,7 @@ static struct path open_path(const char *address, const char *pod_namespace, siz
   struct addrinfo *own = parse_address(address, OWN_PORT);
   path.client_socket = must(socket(own->ai_family, SOCK_STREAM, 0), "socket");
   must(connect(path.client_socket, own->ai_addr, own->ai_addrlen), "connect");
-  path.pod_socket = must(accept(listener, NULL, NULL), "accept");
+  path.pod_socket = must(accept(listener, nullptr, nullptr), "accept");
   for (int figure = 0; figure < FIGURES; figure++) path.samples[figure] = calloc(samples, sizeof(long));
   return path;
 }
@@ -106,7 +106,7 @@ static int compare_longs(const void *a, const void *b) {
 int main(int count, char **arguments) {
   if (count != 6) return 2;
   alarm(120); /* A lost reply must not block the benchmark. */
-  size_t batches = strtoul(arguments[1], NULL, 10), samples = batches * BATCH_SIZE;
+  size_t batches = strtoul(arguments[1], nullptr, 10), samples = batches * BATCH_SIZE;
   struct path paths[] = {open_path(arguments[2], arguments[3], samples),
                          open_path(arguments[4], arguments[5], samples)};
   for (size_t batch = 0; batch < batches; batch++)

@@ -20,7 +20,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
   if (!read_input(&input, data, size, FIRST, sizeof FIRST)) return 0;
   if (neighbor_table_valid(&input.table)) {
     uint8_t *reply = malloc(ARP_FRAME_BYTES);
-    const uint8_t *mac = NULL;
+    const uint8_t *mac = nullptr;
     long len = (long)input.table.len;
     long index = arp_build_reply(&input.table, &INTERFACE, &input.frame, reply);
     require(index < len && index > -NEIGHBOR_DROPS && index != -DROP_SUSPENDED);

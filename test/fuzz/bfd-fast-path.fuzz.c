@@ -30,8 +30,7 @@ static uint32_t random_below(uint32_t limit) {
   return (uint32_t)(bfd_random(&random_state) >> 32) % limit;
 }
 
-static bool report(void *context, const struct bfd_event *event) {
-  (void)context;
+static bool report([[maybe_unused]] void *context, const struct bfd_event *event) {
   pthread_mutex_lock(&lock);
   bool has_capacity = pending < EVENTS;
   if (has_capacity) events[pending++] = *event;
@@ -127,10 +126,10 @@ static void call_random_function(uint32_t number) {
 int main(int count, char **arguments) {
   if (count != 3) return 2;
   random_state = (uint64_t)atoll(arguments[2]) | 1;
-  if (bfd_open(&fast_path, 20, report, NULL) != 0) return 3;
-  time_t end = time(NULL) + atoi(arguments[1]);
+  if (bfd_open(&fast_path, 20, report, nullptr) != 0) return 3;
+  time_t end = time(nullptr) + atoi(arguments[1]);
   for (uint32_t i = 0; i < SOCKETS; i++) open_socket(i);
-  for (uint32_t number = 0; time(NULL) < end; number++) call_random_function(number);
+  for (uint32_t number = 0; time(nullptr) < end; number++) call_random_function(number);
   uint64_t counts[BFD_COUNTS];
   bfd_read(fast_path, counts);
   bfd_close(fast_path);

@@ -57,9 +57,9 @@ static void try_jitter(const uint8_t *data) {
 /* Checks that one source stays within its rate limit for any clock value. */
 static void try_limits(const uint8_t *data) {
   struct bfd_source_limiter *unknown_peers = calloc(1, sizeof *unknown_peers);
-  require(unknown_peers != NULL);
+  require(unknown_peers != nullptr);
   unknown_peers->secret = number(data, 16, 8);
-  struct bfd_address from = {0};
+  struct bfd_address from = {};
   memcpy(from.ip, data + 8, 16);
   uint64_t now = number(data, 24, 8);
   unsigned passed = 0;
@@ -83,7 +83,7 @@ static void try_frame(const uint8_t *bytes, size_t len) {
   require(frame.frame_len <= len && frame.bytes >= bytes + 28 && frame.bytes + frame.len <= bytes + frame.frame_len);
   require(bytes[0] >> 4 == 4 && bytes[9] == 17 && number(frame.bytes - 6, 0, 2) == BFD_ECHO_PORT);
   uint8_t *aged = malloc(len);
-  require(aged != NULL);
+  require(aged != nullptr);
   memcpy(aged, bytes, len);
   bfd_decrement_ttl(aged);
   require(aged[8] == (frame.ttl == 0 ? 0 : frame.ttl - 1));
@@ -129,7 +129,7 @@ static bool is_signed_by(const struct bfd_auth *sender, const uint8_t *bytes, si
   if (len <= BFD_AUTH_BYTES) return false;
   size_t packet_len = len - BFD_AUTH_BYTES;
   uint8_t *expected = malloc(len);
-  require(expected != NULL);
+  require(expected != nullptr);
   memcpy(expected, bytes, packet_len);
   bfd_auth_sign(sender, number(bytes, packet_len, 8), expected, packet_len);
   bool is_equal = memcmp(expected, bytes, len) == 0;
@@ -152,7 +152,7 @@ static void try_auth(const uint8_t *data, const uint8_t *bytes, size_t len) {
   require(is_rejected || is_signed_by(&theirs, bytes, len));
   uint64_t sequence = number(data, 24, 8) | 1;
   uint8_t *signed_packet = malloc(len + BFD_AUTH_BYTES);
-  require(signed_packet != NULL);
+  require(signed_packet != nullptr);
   if (len > 0) memcpy(signed_packet, bytes, len);
   size_t signed_len = bfd_auth_sign(&ours, sequence, signed_packet, len);
   require(signed_len == len + BFD_AUTH_BYTES && (len == 0 || memcmp(signed_packet, bytes, len) == 0));
@@ -183,9 +183,7 @@ static const uint64_t SIPHASH_VECTORS[64] = {
     0x6ca4ecb15c5f91e1, 0x9f626da15c9625f3, 0xe51b38608ef25f57, 0x958a324ceb064572,
 };
 
-int LLVMFuzzerInitialize(int *count, char ***arguments) {
-  (void)count;
-  (void)arguments;
+int LLVMFuzzerInitialize([[maybe_unused]] int *count, [[maybe_unused]] char ***arguments) {
   uint8_t bytes[64];
   for (uint8_t i = 0; i < sizeof bytes; i++) bytes[i] = i;
   for (size_t len = 0; len < sizeof bytes; len++) require(siphash(bytes, bytes, len) == SIPHASH_VECTORS[len]);
@@ -196,7 +194,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
   if (size < NUMBERS) return 0;
   size_t len = size - NUMBERS;
   uint8_t *bytes = malloc(len ? len : 1);
-  require(bytes != NULL);
+  require(bytes != nullptr);
   memcpy(bytes, data + NUMBERS, len);
   try_packet(data, bytes, len);
   try_jitter(data);

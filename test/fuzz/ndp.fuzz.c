@@ -30,7 +30,7 @@ static void fix_checksum(const struct neighbor_frame *frame) {
 
 /* Checks that the advertisement maps the solicited address to our MAC and goes to the requester or to all nodes. */
 static void check_advertisement(const uint8_t *reply, const struct neighbor_frame *frame) {
-  static const uint8_t unspecified[16] = {0};
+  static const uint8_t unspecified[16] = {};
   const uint8_t *request = frame->bytes;
   require(frame->len >= 78 && !frame->other_host && request[54] == 135 && request[21] == 255);
   bool probe = memcmp(request + 22, unspecified, 16) == 0;
@@ -48,7 +48,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
   if (data[1 + 2 * input.table.len] & FIX_CHECKSUM) fix_checksum(&input.frame);
   if (neighbor_table_valid(&input.table)) {
     uint8_t *reply = malloc(NDP_REPLY_BYTES);
-    const uint8_t *mac = NULL;
+    const uint8_t *mac = nullptr;
     long len = (long)input.table.len;
     long index = ndp_build_reply(&input.table, &INTERFACE, &input.frame, reply);
     require(index < len && index > -NEIGHBOR_DROPS && index != -DROP_SUSPENDED);

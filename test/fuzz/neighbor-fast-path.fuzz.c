@@ -31,10 +31,10 @@ static const char *const FAR[LINKS] = {"far0", "far1"};
  */
 static const uint8_t ARP[42] = {0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 2, 0, 0, 0, 0, 9, 8, 6,  0,
                                 1,    8,    0,    6,    4,    0,    1, 2, 0, 0, 0, 0, 9, 10, [38] = 10};
-static const uint8_t NDP[86] = {
-    0x33, 0x33,     0xff, 0,          0,           0, 2,    0,    0,        0,    0,    9,        0x86,
-    0xdd, 0x60,     0,    0,          0,           0, 32,   58,   255,      0xfe, 0x80, [37] = 9, 0xff,
-    2,    [49] = 1, 0xff, [54] = 135, [62] = 0x20, 1, 0x0d, 0xb8, [78] = 1, 1,    2,    [85] = 9};
+static const uint8_t NDP[86] = {0x33,        0x33, 0xff, 0,    0,        0,    2, 0,        0,    0,
+                                0,           9,    0x86, 0xdd, 0x60,     0,    0, 0,        0,    32,
+                                58,          255,  0xfe, 0x80, [37] = 9, 0xff, 2, [49] = 1, 0xff, [54] = 135,
+                                [62] = 0x20, 1,    0x0d, 0xb8, [78] = 1, 1,    2, [85] = 9};
 
 static struct fast_path *fast_path;
 static atomic_bool stopping;
@@ -46,8 +46,7 @@ static uint32_t random_below(uint32_t limit) {
   return (uint32_t)rand_r(&random_state) % limit;
 }
 
-static bool report(void *context, const struct fast_path_event *event) {
-  (void)context;
+static bool report([[maybe_unused]] void *context, const struct fast_path_event *event) {
   reported++;
   if (event->kind == FAST_PATH_SUSPENDED) last_pause = event->pause;
   return random_below(8) != 0; /* simulate a full queue */
@@ -94,7 +93,7 @@ static void *run_remote_host(void *seed) {
   const int ends[LINKS] = {open_end(FAR[0]), open_end(FAR[1])};
   unsigned long replies = 0;
   while (!stopping) {
-    uint8_t frame[100] = {0};
+    uint8_t frame[100] = {};
     size_t len = random_below(2) ? make_arp(frame) : make_ndp(frame);
     if (random_below(10) == 0) frame[random_below((uint32_t)len)] = (uint8_t)random_below(256);
     if (random_below(10) == 0) len = 14 + random_below(sizeof frame - 14);
@@ -107,7 +106,7 @@ static void *run_remote_host(void *seed) {
 }
 
 static void swap(enum fast_path_protocol protocol, const int32_t interfaces[LINKS]) {
-  uint8_t keys[ADDRESSES * FAST_PATH_KEY_BYTES] = {0};
+  uint8_t keys[ADDRESSES * FAST_PATH_KEY_BYTES] = {};
   uint32_t firsts[ADDRESSES], counts[ADDRESSES];
   size_t bytes = fast_path_key_bytes(protocol);
   size_t len = 0;
@@ -176,20 +175,20 @@ static void call_random_function(const int32_t interfaces[LINKS]) {
 int main(int count, char **arguments) {
   if (count != 3) return 2;
   random_state = (unsigned)atoi(arguments[2]);
-  if (fast_path_open(&fast_path, 50, report, NULL) != 0) return 3;
+  if (fast_path_open(&fast_path, 50, report, nullptr) != 0) return 3;
   const int32_t interfaces[LINKS] = {(int32_t)if_nametoindex(NEAR[0]), (int32_t)if_nametoindex(NEAR[1])};
   pthread_t remote_host;
   unsigned seed = random_state;
-  pthread_create(&remote_host, NULL, run_remote_host, &seed);
-  time_t middle = time(NULL) + atoi(arguments[1]) / 2;
-  time_t end = time(NULL) + atoi(arguments[1]);
+  pthread_create(&remote_host, nullptr, run_remote_host, &seed);
+  time_t middle = time(nullptr) + atoi(arguments[1]) / 2;
+  time_t end = time(nullptr) + atoi(arguments[1]);
   unsigned long calls = 0;
-  for (; time(NULL) < middle; calls++) call_random_function(interfaces);
+  for (; time(nullptr) < middle; calls++) call_random_function(interfaces);
   fast_path_heartbeat(fast_path, 1000);
   usleep(STALL_US);
-  for (; time(NULL) < end; calls++) call_random_function(interfaces);
+  for (; time(nullptr) < end; calls++) call_random_function(interfaces);
   stopping = true;
-  void *replies = NULL;
+  void *replies = nullptr;
   pthread_join(remote_host, &replies);
   fast_path_close(fast_path);
   printf("%lu %lu\n", (unsigned long)replies, calls);

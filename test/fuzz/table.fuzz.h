@@ -25,7 +25,7 @@ static inline void require(bool holds) {
 
 static void *copy_exact(const void *from, size_t bytes) {
   void *copy = malloc(bytes ? bytes : 1);
-  require(copy != NULL);
+  require(copy != nullptr);
   if (bytes > 0) memcpy(copy, from, bytes);
   return copy;
 }

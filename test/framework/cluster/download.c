@@ -10,8 +10,7 @@
 
 static char zeros[60000];
 
-static void exit_on_signal(int signal) {
-  (void)signal;
+static void exit_on_signal([[maybe_unused]] int signal) {
   _exit(0);
 }
 
@@ -30,23 +29,23 @@ static size_t limit_to_buffer(size_t bytes) {
 
 static void serve_datagrams(int server) {
   for (;;) {
-    char request[16] = {0};
+    char request[16] = {};
     struct sockaddr_in6 peer;
     socklen_t size = sizeof peer;
 
     if (recvfrom(server, request, sizeof request - 1, 0, (struct sockaddr *)&peer, &size) <= 0) continue;
 
-    size_t reply_bytes = limit_to_buffer(strtoul(request, NULL, 10));
+    size_t reply_bytes = limit_to_buffer(strtoul(request, nullptr, 10));
     sendto(server, zeros, reply_bytes, 0, (struct sockaddr *)&peer, size);
   }
 }
 
 static void serve_connection(int client) {
   for (;;) {
-    char request[16] = {0};
+    char request[16] = {};
     if (read(client, request, sizeof request - 1) <= 0) _exit(0);
 
-    for (size_t left = strtoul(request, NULL, 10); left > 0;) {
+    for (size_t left = strtoul(request, nullptr, 10); left > 0;) {
       ssize_t written = write(client, zeros, limit_to_buffer(left));
       if (written < 0) _exit(0);
       left -= (size_t)written;
@@ -64,7 +63,7 @@ int main(void) {
   if (fork() == 0) serve_datagrams(datagrams);
 
   for (;;) {
-    int client = accept(listener, NULL, NULL);
+    int client = accept(listener, nullptr, nullptr);
     if (client < 0) continue;
     if (fork() == 0) serve_connection(client);
     close(client);

@@ -122,7 +122,7 @@ int main(void) {
         continue;
       }
 
-      struct epoll_event wanted = {.events = EPOLLIN, .data.fd = accept(listener, NULL, NULL)};
+      struct epoll_event wanted = {.events = EPOLLIN, .data.fd = accept(listener, nullptr, nullptr)};
       epoll_ctl(poller, EPOLL_CTL_ADD, wanted.data.fd, &wanted);
       if (wanted.data.fd > highest_fd) highest_fd = wanted.data.fd;
     }

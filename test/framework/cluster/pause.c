@@ -5,8 +5,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-static void exit_on_signal(int signal) {
-  (void)signal;
+static void exit_on_signal([[maybe_unused]] int signal) {
   _exit(0);
 }
 

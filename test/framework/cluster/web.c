@@ -15,8 +15,7 @@
 
 enum { CHILD_PROCESSES = 31 };
 
-static void exit_on_signal(int signal) {
-  (void)signal;
+static void exit_on_signal([[maybe_unused]] int signal) {
   _exit(0);
 }
 
@@ -58,7 +57,7 @@ int main(void) {
   }
 
   for (;;) {
-    int client = accept4(listener, NULL, NULL, SOCK_CLOEXEC);
+    int client = accept4(listener, nullptr, nullptr, SOCK_CLOEXEC);
     if (client < 0) continue;
 
     struct timeval limit = {.tv_sec = 5};

@@ -22,11 +22,11 @@ static int is_dump_request(const void *bytes, size_t length, long type) {
 }
 
 ssize_t send(int fd, const void *bytes, size_t length, int flags) {
-  ssize_t sent = sendto(fd, bytes, length, flags, NULL, 0);
+  ssize_t sent = sendto(fd, bytes, length, flags, nullptr, 0);
   const char *setting = getenv(VARIABLE);
   if (sent < 0 || !setting) return sent;
 
-  char *rest = NULL;
+  char *rest = nullptr;
   if (!is_dump_request(bytes, length, strtol(setting, &rest, 10))) return sent;
 
   char *command = strdup(rest);

@@ -36,7 +36,7 @@ static void echo(void) {
     new = -1;
     if (epoll_wait(poller, &event, 1, -1) < 1) continue;
     if (event.data.fd == listener) {
-      new = accept(listener, NULL, NULL);
+      new = accept(listener, nullptr, nullptr);
       continue;
     }
     static char bytes[65536];
@@ -55,7 +55,7 @@ static size_t read_packet(FILE *file, struct packet *packet) {
   char line[2 * sizeof packet->bytes];
   packet->length = fgets(line, sizeof line, file) ? strlen(line) / 2 : 0;
   for (size_t i = 0; i < packet->length; i++)
-    packet->bytes[i] = strtol((char[]){line[2 * i], line[2 * i + 1], 0}, NULL, 16);
+    packet->bytes[i] = strtol((char[]){line[2 * i], line[2 * i + 1], 0}, nullptr, 16);
   return packet->length;
 }
 
@@ -74,7 +74,7 @@ static void send_packet(const struct packet *packet) {
 }
 
 static void send_packets(void) {
-  for (struct packet packet = {0}; read_packet(stdin, &packet);) send_packet(&packet);
+  for (struct packet packet = {}; read_packet(stdin, &packet);) send_packet(&packet);
 }
 
 static long now_ns(void) {

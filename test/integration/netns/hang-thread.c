@@ -12,7 +12,7 @@ int main(int argc, char **argv) {
   if (argc != 2) return fprintf(stderr, "usage: hang-thread THREAD\n"), 2;
   pid_t thread = atoi(argv[1]);
   if (ptrace(PTRACE_SEIZE, thread, 0, 0) != 0 || ptrace(PTRACE_INTERRUPT, thread, 0, 0) != 0 ||
-      waitpid(thread, NULL, __WALL) != thread)
+      waitpid(thread, nullptr, __WALL) != thread)
     return perror("hang-thread"), 1;
   puts("hung");
   fflush(stdout);

@@ -81,7 +81,7 @@ static void print_address(int family, const void *address) {
 }
 
 static void print_delivery(const struct observer *observer) {
-  uint8_t packet[128] = {0};
+  uint8_t packet[128] = {};
   struct sockaddr_in6 source;
   struct cmsghdr control[8];
   struct msghdr message = {&source, sizeof source, &(struct iovec){packet, sizeof packet}, 1, control, sizeof control,
@@ -119,11 +119,11 @@ static int parse_hex_digit(char digit) {
 
 /* The segments of a datagram have one size, so the shorter frames are padded with zeros, which IP ignores. */
 static void send_batch(int fd, char *line) {
-  uint8_t segments[MAX_FRAMES][MAX_SEGMENT_BYTES] = {0};
+  uint8_t segments[MAX_FRAMES][MAX_SEGMENT_BYTES] = {};
   size_t count = 0;
   int segment_bytes = 0;
 
-  for (const char *hex = strtok(line, " \n"); hex; hex = strtok(NULL, " \n")) {
+  for (const char *hex = strtok(line, " \n"); hex; hex = strtok(nullptr, " \n")) {
     int length = sizeof VXLAN_HEADER + strlen(hex) / 2;
     if (count == MAX_FRAMES || length > MAX_SEGMENT_BYTES) must(-1, "the batch is too large");
     if (length > segment_bytes) segment_bytes = length;
@@ -143,7 +143,7 @@ static void send_batch(int fd, char *line) {
 /* Returns a UDP socket that is connected to a port of 127.0.0.1, or to itself if the port is 0. */
 static int connect_to_loopback(uint16_t port) {
   int fd = must(socket(AF_INET, SOCK_DGRAM, 0), "socket");
-  struct sockaddr_in address = {AF_INET, 0, {htonl(INADDR_LOOPBACK)}, {0}};
+  struct sockaddr_in address = {AF_INET, 0, {htonl(INADDR_LOOPBACK)}, {}};
   must(bind(fd, (void *)&address, sizeof address), "bind");
   must(getsockname(fd, (void *)&address, &(socklen_t){sizeof address}), "getsockname");
 
@@ -179,7 +179,7 @@ int main(int count, char **arguments) {
   poller = must(epoll_create1(0), "epoll_create1");
   for (int i = 1; i < count; i++) observe_host(arguments[i]);
 
-  char *line = NULL;
+  char *line = nullptr;
   size_t capacity = 0;
   while (getline(&line, &capacity, stdin) > 0) {
     if (line[0] != '\n') {

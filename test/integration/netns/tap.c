@@ -36,8 +36,8 @@ static void send_line(int fd, const char *line) {
 
 int main(int argc, char **argv) {
   if (argc != 2) return fprintf(stderr, "usage: tap INTERFACE\n"), 2;
-  setvbuf(stdout, NULL, _IOLBF, 0);
-  setvbuf(stdin, NULL, _IONBF, 0); /* unbuffered, so that poll sees all unread input */
+  setvbuf(stdout, nullptr, _IOLBF, 0);
+  setvbuf(stdin, nullptr, _IONBF, 0); /* unbuffered, so that poll sees all unread input */
   struct sockaddr_ll address = {
       .sll_family = AF_PACKET, .sll_protocol = htons(ETH_P_ALL), .sll_ifindex = (int)if_nametoindex(argv[1])};
   int fd = socket(AF_PACKET, SOCK_RAW, 0);

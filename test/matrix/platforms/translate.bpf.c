@@ -14,7 +14,7 @@ static long (*const l3_csum_replace)(void *skb, unsigned at, long from, long to,
 static long (*const l4_csum_replace)(void *skb, unsigned at, long from, long to, long flags) = (void *)11;
 static long (*const skb_load_bytes)(void *skb, unsigned at, void *to, unsigned len) = (void *)26;
 
-static inline __attribute__((always_inline)) int translate(void *skb, unsigned at) {
+[[gnu::always_inline]] static inline int translate(void *skb, unsigned at) {
   unsigned short type = 0;
   unsigned address = 0, pod = __builtin_bswap32(POD);
   skb_load_bytes(skb, ETHER_TYPE_AT, &type, sizeof type);
@@ -26,10 +26,10 @@ static inline __attribute__((always_inline)) int translate(void *skb, unsigned a
   return TC_ACT_OK;
 }
 
-__attribute__((section("egress"))) int translate_destination(void *skb) {
+[[gnu::section("egress")]] int translate_destination(void *skb) {
   return translate(skb, DESTINATION_AT);
 }
 
-__attribute__((section("ingress"))) int translate_source(void *skb) {
+[[gnu::section("ingress")]] int translate_source(void *skb) {
   return translate(skb, SOURCE_AT);
 }
