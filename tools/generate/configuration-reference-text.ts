@@ -101,7 +101,7 @@ These fields of a Service also matter:
 | on a Node | meaning |
 |---|---|
 | annotation \`metallb.io/drain\` | The node [hands its addresses over](../guides/maintenance.md) to other nodes. The value is a human-readable reason. |
-| annotation \`metallb.io/acknowledged-warnings\` | Comma-separated codes of [warnings that are intended](../guides/install-cli.md#acknowledging-a-warning). It also works on pools, advertisements, BGPPeers, BFDProfiles and Communities. |
+| annotation \`metallb.io/acknowledged-warnings\` | Comma-separated codes of [warnings that are intended](cli-results.md#acknowledging-a-warning). It also works on pools, advertisements, BGPPeers, BFDProfiles and Communities. |
 | label \`node.kubernetes.io/exclude-from-external-load-balancers\` | The node announces nothing. [A control-plane node only ranks last](../concepts/election.md#control-plane-nodes). |
 
 [Flags](flags.md) and the [Helm values](helm-values.md) configure the programs themselves.
