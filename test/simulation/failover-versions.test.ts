@@ -11,20 +11,26 @@ import { SimUpstreamSpeaker } from '../framework/fake/upstream-speaker.ts'
 
 const ANNOUNCING_META = '4d6201 01 0001 01'
 const STARTING_META = '4d6201 01 0001 00'
+/** What follows the flags in the metadata of a speaker of version 0.1.0 that runs without the BFD failure detector. */
+const RELEASED_FIELDS = [
+  '02 0005 302e312e30', // version
+  '03 0002 0000', // bfdPort
+  '08 0008 0123456789abcdef', // instanceId
+  '09 0002 05dc', // mtu
+  '15 0001 01', // prefersReady
+  '1f 0001 01', // electionVersion
+  '19 0001 00', // lastResort
+  '0b 0004 180a0000', // networks
+  '1e 0000', // liveBgpSessions
+  '06 0006 020000000301', // macs
+].join(' ')
+
 const VERSIONS: Readonly<{ name: string; meta: string; announces: boolean }>[] = [
-  {
-    name: 'version 0.1.0',
-    meta: `${ANNOUNCING_META} 02 0005 302e312e30 03 0002 0000 08 0008 0123456789abcdef`,
-    announces: true,
-  },
-  {
-    name: 'version 0.1.0 that is still starting',
-    meta: `${STARTING_META} 02 0005 302e312e30 03 0002 0000 08 0008 0123456789abcdef`,
-    announces: false,
-  },
+  { name: 'version 0.1.0', meta: `${ANNOUNCING_META} ${RELEASED_FIELDS}`, announces: true },
+  { name: 'version 0.1.0 that is still starting', meta: `${STARTING_META} ${RELEASED_FIELDS}`, announces: false },
   {
     name: 'a later version with an unknown field and flag',
-    meta: '4d6201 01 0001 81 02 0005 302e322e30 63 0003 616263',
+    meta: '4d6201 01 0001 81 02 0005 392e302e30 63 0003 616263',
     announces: true,
   },
   { name: 'a later version without BFD, instance ID or health check fields', meta: ANNOUNCING_META, announces: true },
