@@ -11,6 +11,7 @@ import {
   buildPool,
   buildReadyEndpoint,
   buildService,
+  type ClusterStateFields,
   type ClusterStateSpec,
 } from '../../test/framework/builders/plan/cluster-state-fixture.ts'
 import type { Endpoint } from '../model/service/endpoint-slice.ts'
@@ -18,7 +19,6 @@ import type { Service } from '../model/service/service.ts'
 import { parseIp } from '../net/ip.ts'
 import { formatCidr } from '../net/prefix.ts'
 import { planBgp, removeRoutesToUnusablePeers } from './bgp.ts'
-import type { ClusterState } from './planner-input.ts'
 import { buildSkippedPlan, type SkipReason } from './skip-reason.ts'
 
 const N1 = ['n1']
@@ -29,7 +29,7 @@ type Case = {
   service?: Service
   endpoints?: readonly Endpoint[]
   spec?: ClusterStateSpec
-  fields?: Partial<ClusterState>
+  fields?: ClusterStateFields
 }
 const planCase = ({
   service: svc = buildService(),

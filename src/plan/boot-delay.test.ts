@@ -10,6 +10,7 @@ import {
   buildPool,
   buildReadyEndpoint,
   buildService,
+  type ClusterStateFields,
 } from '../../test/framework/builders/plan/cluster-state-fixture.ts'
 import type { Node } from '../model/node/node.ts'
 import type { Endpoint } from '../model/service/endpoint-slice.ts'
@@ -25,7 +26,7 @@ const B_IS_DRAINED = { drained: new Set(['b']) }
 type Setup = Readonly<{
   nodes?: readonly string[]
   b?: Partial<Node>
-  fields?: Partial<ClusterState>
+  fields?: ClusterStateFields
   /** The endpoints of a Service with the policy Local. By default, the policy is Cluster. */
   localEndpoints?: readonly Endpoint[]
   annotations?: Readonly<Record<string, string>>
@@ -70,7 +71,7 @@ const CASES: readonly (Setup & Readonly<{ name: string; l2: string; bgp: string 
     l2: 'b',
     bgp: 'b',
   },
-  { name: 'yields only with BGP beside MetalLB', fields: { hasLegacySpeaker: true }, l2: 'a', bgp: 'b' },
+  { name: 'yields only with BGP beside MetalLB', fields: { hasUpstreamSpeaker: true }, l2: 'a', bgp: 'b' },
   { name: 'announces alone', fields: { speakers: new Set(['a']) }, l2: 'a', bgp: 'a' },
   { name: 'serves the only Pod', localEndpoints: [buildReadyEndpoint('a')], l2: 'a', bgp: 'a' },
   { name: 'beats a node that is not ready', b: { isNotReady: true }, l2: 'a', bgp: 'a' },

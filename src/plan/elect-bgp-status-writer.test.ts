@@ -8,6 +8,7 @@ import {
   buildPeer,
   buildReadyEndpoint,
   buildService,
+  type ClusterStateFields,
   type ClusterStateSpec,
 } from '../../test/framework/builders/plan/cluster-state-fixture.ts'
 import type { Endpoint } from '../model/service/endpoint-slice.ts'
@@ -15,7 +16,6 @@ import type { Service } from '../model/service/service.ts'
 import { parseIp } from '../net/ip.ts'
 import { planBgp } from './bgp.ts'
 import { findOtherBgpAnnouncer, isBgpStatusReporter } from './elect-bgp-status-writer.ts'
-import type { ClusterState } from './planner-input.ts'
 
 const NAMES = Array.from({ length: 40 }, (_, at) => `n${at}`)
 const SERVICES = Array.from({ length: 60 }, (_, at) => buildService({ key: `default/web-${at}` }))
@@ -24,7 +24,7 @@ const THREE = ['n1', 'n2', 'n3']
 
 type Case = Readonly<{
   spec?: ClusterStateSpec
-  fields?: Partial<ClusterState>
+  fields?: ClusterStateFields
   endpoints?: readonly Endpoint[]
   serviceFields?: Partial<Service>
 }>
@@ -96,7 +96,7 @@ test('when a node leaves, only the Services whose BGP status it reported get a n
 const OTHER_ANNOUNCER_CASES: Readonly<{
   name: string
   spec: ClusterStateSpec
-  fields: Partial<ClusterState>
+  fields: ClusterStateFields
   expected: string | null
 }>[] = [
   {
@@ -118,9 +118,9 @@ const OTHER_ANNOUNCER_CASES: Readonly<{
     expected: null,
   },
   {
-    name: 'ignores legacy speakers, whose session state is unknown',
+    name: "ignores MetalLB's speakers, whose session state is unknown",
     spec: {},
-    fields: { noBgpSession: new Set(['n1']), legacySpeakers: new Set(['n2', 'n3']) },
+    fields: { noBgpSession: new Set(['n1']), upstreamSpeakers: new Set(['n2', 'n3']) },
     expected: null,
   },
   {
@@ -144,7 +144,7 @@ const OTHER_ANNOUNCER_CASES: Readonly<{
     fields: { noBgpSession: new Set(['n1']) },
     expected: 'n3',
   },
-  { name: 'returns null without a memberlist', spec: {}, fields: {}, expected: null },
+  { name: 'returns null without a memberlist', spec: {}, fields: { upstreamSpeakers: new Set(THREE) }, expected: null },
 ]
 for (const { name, spec, fields, expected } of OTHER_ANNOUNCER_CASES) {
   test(`when looking for another node that announces a Service over BGP, findOtherBgpAnnouncer ${name}`, () => {

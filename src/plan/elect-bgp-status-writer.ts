@@ -9,6 +9,7 @@ import type { Endpoint } from '../model/service/endpoint-slice.ts'
 import type { SpeakerCachedService } from '../model/service/service.ts'
 import { planBgp } from './bgp.ts'
 import { findNodesThatMayPeerWith } from './last-routes.ts'
+import { summarizeMetadata } from './members/known-metadata.ts'
 import { sampleMatchingNodes } from './plan-node-dependencies.ts'
 import type { ClusterState, PlanContext } from './planner-input.ts'
 
@@ -54,15 +55,13 @@ export function findOtherBgpAnnouncer(
   endpoints: readonly Endpoint[],
   { clusterState, node }: PlanContext,
 ): string | null {
-  const { speakers, noBgpSession, legacySpeakers, drained } = clusterState
-  if (noBgpSession === undefined) return null // The state of the other nodes' sessions is unknown.
-
-  const areAllSpeakersWithoutSession = noBgpSession.size === speakers.size
-  if (areAllSpeakersWithoutSession) return null
+  const { metadata } = clusterState
+  if (!summarizeMetadata(metadata).hasBgpSession) return null
 
   const nonDraining = { ...clusterState, draining: false }
   for (const other of findCandidates(service, endpoints, clusterState)) {
-    const isExcluded = other === node || [noBgpSession, legacySpeakers, drained].some((names) => names?.has(other))
+    const { noBgpSession, isUpstream, drained } = metadata.get(other) ?? {}
+    const isExcluded = other === node || noBgpSession || isUpstream || drained
     if (!isExcluded && getPeerCoverage(service, endpoints, { clusterState: nonDraining, node: other }) === 'all') {
       return other
     }

@@ -11,7 +11,7 @@ import type { ClusterState } from './planner-input.ts'
  * group, the results of `planBgp` can still differ by endpoint location (externalTrafficPolicy Local).
  */
 export function groupEquivalentBgpNodes(clusterState: ClusterState): readonly (readonly string[])[] {
-  const { model, speakers, drained } = clusterState
+  const { model, speakers, metadata } = clusterState
   const ads = [...model.bgpByPool.values()].flat()
   const selectedNodeSets = [...ads, ...model.peers].map(({ nodes }) => nodes)
   const nodeSets = [...selectedNodeSets, ...model.peers.map((peer) => findNodesThatMayPeerWith(peer, model))]
@@ -23,7 +23,7 @@ export function groupEquivalentBgpNodes(clusterState: ClusterState): readonly (r
     if (model.nodes.get(name)?.addresses.some((ip) => model.poolIndex.find(ip))) return `Node ${name}`
 
     const { networkUnavailable = false, excluded = false, leaving = null } = model.nodes.get(name) ?? {}
-    const isLeaving = leaving !== null || drained?.has(name) === true
+    const isLeaving = leaving !== null || metadata.get(name)?.drained === true
     const flags = [networkUnavailable, excluded, isLeaving, ...nodeSets.map((nodes) => nodes.has(name))]
     return flags.map(Number).join('') + findLastResortReason(name, clusterState)
   }

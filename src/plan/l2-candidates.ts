@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Narrows the eligible nodes of a Layer 2 election down to those among which the preferences and the hash decide. */
 import { type EligibilityInput, getIneligibleReason } from './eligibility.ts'
+import { canTakeOver } from './l2-election.ts'
 import type { ClusterState } from './planner-input.ts'
 import { CONTROL_PLANE_PENALTY, rankForLayer2, sumPenalties } from './ranking.ts'
 
@@ -35,19 +36,18 @@ export function findL2Candidates(input: EligibilityInput): string[] {
  * the best nodes is not drained. `penalty` is the penalty of the best nodes.
  *
  * A successor is a control-plane node that would have the same penalty if it did not have the exclude label. MetalLB's
- * (legacy) speakers are never successors, because they expect a drained node to answer.
+ * speakers are never successors, because they expect a drained node to answer.
  */
 function findSuccessorsOfDrained(best: readonly string[], penalty: number, input: EligibilityInput): string[] {
-  const { speakers, drained, legacySpeakers } = input.clusterState
-  if (!best.every((node) => drained?.has(node))) return []
+  const { speakers, metadata } = input.clusterState
+  if (!best.every((node) => metadata.get(node)?.drained)) return []
 
   const isSuccessor = (node: string) => {
     const rank = rankForLayer2(node, input)
     if (!rank.keys().some(({ code }) => code === 'controlPlane')) return false
     if (sumPenalties(rank) !== penalty + CONTROL_PLANE_PENALTY) return false
 
-    if (drained?.has(node) || legacySpeakers?.has(node)) return false
-    return getIneligibleReason(node, input) === null
+    return canTakeOver(node, metadata) && getIneligibleReason(node, input) === null
   }
   return [...(input.serving ?? speakers)].filter(isSuccessor)
 }
@@ -56,14 +56,14 @@ function findSuccessorsOfDrained(best: readonly string[], penalty: number, input
  * Delays failback. A node that has just rejoined is in hold-down, and is removed from the candidates if an undrained
  * candidate has been a member for longer. A node's `epoch` tells when it rejoined; higher is later.
  */
-function applyFailbackHoldDown(nodes: string[], { failback, drained }: ClusterState): string[] {
-  if (!failback) return nodes
+function applyFailbackHoldDown(nodes: string[], { rules, metadata }: ClusterState): string[] {
+  if (!rules.delaysFailback) return nodes
 
-  const getEpoch = (node: string) => failback.get(node)?.epoch ?? 0
+  const getEpoch = (node: string) => metadata.get(node)?.failback?.epoch ?? 0
   let earliestEpoch = Infinity
   for (const node of nodes) {
-    if (!drained?.has(node)) earliestEpoch = Math.min(earliestEpoch, getEpoch(node))
+    if (!metadata.get(node)?.drained) earliestEpoch = Math.min(earliestEpoch, getEpoch(node))
   }
 
-  return nodes.filter((node) => !failback.get(node)?.holdDown || getEpoch(node) <= earliestEpoch)
+  return nodes.filter((node) => !metadata.get(node)?.failback?.holdDown || getEpoch(node) <= earliestEpoch)
 }

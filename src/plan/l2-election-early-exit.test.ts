@@ -31,7 +31,7 @@ const nodeSubset = fc
 const sets = {
   preferred: nodeSubset,
   drained: nodeSubset,
-  legacySpeakers: nodeSubset,
+  upstreamSpeakers: nodeSubset,
   failing: nodeSubset,
   offSubnet: nodeSubset,
   l2Disabled: nodeSubset,
@@ -47,7 +47,7 @@ const clusterStates = fc
       { nodes: NAMES.map((name) => buildNode(name)), l2: [buildL2Advertisement(NAMES, { scores })] },
       {
         ...rest,
-        failback: rest.legacySpeakers.size === 0 ? failback : undefined,
+        failback: rest.upstreamSpeakers.size === 0 ? failback : undefined,
         speakers: new Set(NAMES.filter((name) => !dead.includes(name))),
         failingHealthChecks: { get: () => failing },
         networks: new NodeSubnetIndex(new Map(NAMES.map((name) => [name, offSubnet.has(name) ? [] : [NETWORK]]))),

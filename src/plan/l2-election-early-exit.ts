@@ -7,7 +7,8 @@
 
 import { type EligibilityInput, getIneligibleReason } from './eligibility.ts'
 import { computeL2Penalty } from './l2-candidates.ts'
-import { createOutranksPredicate } from './l2-election.ts'
+import { canTakeOver, createOutranksPredicate } from './l2-election.ts'
+import { summarizeMetadata } from './members/known-metadata.ts'
 import { MAX_SPEAKERS_FOR_FULL_ELECTION, sampleMatchingNodes } from './plan-node-dependencies.ts'
 import { CONTROL_PLANE_PENALTY } from './ranking.ts'
 
@@ -17,13 +18,15 @@ import { CONTROL_PLANE_PENALTY } from './ranking.ts'
  */
 export function findHigherRankedNode(node: string, input: EligibilityInput & Readonly<{ ip: string }>): string | null {
   const { clusterState, serving, ads, ip } = input
-  const { speakers, drained, legacySpeakers, failback } = clusterState
+  const { speakers, metadata, rules } = clusterState
   if ((serving ?? speakers).size <= MAX_SPEAKERS_FOR_FULL_ELECTION) return null
 
   const localPenalty = getIneligibleReason(node, input) === null ? computeL2Penalty(node, input) : Infinity
   const winsByScoreAndHash = createOutranksPredicate(node, { ads, ip })
-  const isLocalDrained = drained?.has(node) ?? false
-  const localFailback = failback?.get(node)
+  const getFailback = (name: string) => (rules.delaysFailback ? metadata.get(name)?.failback : undefined)
+  const isLocalDrained = metadata.get(node)?.drained ?? false
+  const localFailback = getFailback(node)
+  const { hasDrainedNode } = summarizeMetadata(metadata)
 
   // Applies the criteria of the full election in order: penalty, draining, failback, and then score and hash. It
   // returns false whenever the outcome depends on third nodes.
@@ -32,14 +35,14 @@ export function findHigherRankedNode(node: string, input: EligibilityInput & Rea
     // drained node therefore wins for certain only if it would still have the lower penalty after adding the penalty
     // for that label.
     const otherPenalty = computeL2Penalty(other, input)
-    const margin = drained?.has(other) ? CONTROL_PLANE_PENALTY : 0
+    const margin = hasDrainedNode && metadata.get(other)?.drained ? CONTROL_PLANE_PENALTY : 0
     if (otherPenalty !== localPenalty) return otherPenalty + margin < localPenalty
 
     // Whether a drained node, or a node without drain support, announces depends on third nodes.
-    if (drained?.size && (drained.has(other) || legacySpeakers?.has(other))) return false
+    if (hasDrainedNode && !canTakeOver(other, metadata)) return false
 
     // A node in failback hold-down yields to any node that rejoined before it, which has a lower epoch.
-    const { epoch: otherEpoch = 0, holdDown: isOtherInHoldDown = false } = failback?.get(other) ?? {}
+    const { epoch: otherEpoch = 0, holdDown: isOtherInHoldDown = false } = getFailback(other) ?? {}
     if (localFailback?.holdDown && otherEpoch < localFailback.epoch) return true
 
     return isLocalDrained || (!isOtherInHoldDown && winsByScoreAndHash(other))

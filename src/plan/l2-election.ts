@@ -14,14 +14,18 @@
  */
 import { hash } from 'node:crypto'
 import type { L2Advertisement } from '../model/advertisement/advertisement.ts'
-import type { ClusterState } from './planner-input.ts'
+import type { MetadataByNode } from './members/known-metadata.ts'
 
 /**
- * Input of the Layer 2 election: the candidate nodes, the advertisements, and the Service's first address in canonical
- * form.
+ * Input of the Layer 2 election. `ip` is the Service's first address in canonical form.
  */
-export type ElectionInput = Pick<ClusterState, 'drained' | 'legacySpeakers'> &
-  Readonly<{ candidates: readonly string[]; ads: readonly L2Advertisement[]; ip: string }>
+export type ElectionInput = Readonly<{
+  candidates: readonly string[]
+  ads: readonly L2Advertisement[]
+  ip: string
+  /** Without it, no candidate is drained. */
+  metadata?: MetadataByNode
+}>
 
 /**
  * Returns the node that wins the Layer 2 election, or null if there are no candidates. It equals the first entry of
@@ -29,15 +33,16 @@ export type ElectionInput = Pick<ClusterState, 'drained' | 'legacySpeakers'> &
  */
 export function electL2OwnerNode(input: ElectionInput): string | null {
   const first = findTopCandidate(input)
-  if (first === null || !input.drained?.has(first)) return first
+  if (first === null || !input.metadata?.get(first)?.drained) return first
 
-  const successors = input.candidates.filter((node) => canTakeOver(node, input))
+  const successors = input.candidates.filter((node) => canTakeOver(node, input.metadata))
   return findTopCandidate({ ...input, candidates: successors }) ?? first
 }
 
 /** Reports whether a node may take over from a drained node. */
-function canTakeOver(node: string, { drained, legacySpeakers }: ElectionInput): boolean {
-  return !drained?.has(node) && !legacySpeakers?.has(node)
+export function canTakeOver(node: string, metadata: MetadataByNode | undefined): boolean {
+  const known = metadata?.get(node)
+  return !known?.drained && !known?.isUpstream
 }
 
 /** Returns the candidates that have the highest preference score. */
@@ -81,12 +86,12 @@ export function rankL2Candidates(input: ElectionInput): string[] {
   entries.sort((a, b) => b.score - a.score || (a.digest < b.digest ? -1 : 1))
   const order = entries.map(({ node }) => node)
 
-  const firstDrained = order.findIndex((node) => input.drained?.has(node))
+  const firstDrained = order.findIndex((node) => input.metadata?.get(node)?.drained)
   if (firstDrained === -1) return [...new Set(order)]
 
   // From the first drained node on, the nodes that may take over move ahead of the others. The Set keeps only the first
-  // occurrence of each node. For example, [a, drained, legacy, b] becomes [a, b, drained, legacy].
-  const successors = order.filter((node) => canTakeOver(node, input))
+  // occurrence of each node. For example, [a, drained, upstream, b] becomes [a, b, drained, upstream].
+  const successors = order.filter((node) => canTakeOver(node, input.metadata))
   return [...new Set([...order.slice(0, firstDrained), ...successors, ...order])]
 }
 

@@ -26,7 +26,7 @@ type Case = Readonly<{
   interfaces?: readonly string[]
   ips?: readonly string[]
   isShared?: boolean
-  hasLegacySpeaker?: boolean
+  hasUpstreamSpeaker?: boolean
   owner: string | null
   /** Expected reason why node-b does not announce. */
   message?: RegExp
@@ -91,7 +91,7 @@ const CASES: readonly Case[] = [
     name: 'node-b has no IPv6 and an upstream MetalLB speaker is present',
     unusable: NO_IPV6,
     ips: DUAL_STACK,
-    hasLegacySpeaker: true,
+    hasUpstreamSpeaker: true,
     owner: 'node-b',
   },
 ]
@@ -99,7 +99,7 @@ for (const { name, unusable, on = ['node-b'], interfaces = ['eth0'], ips = ['10.
   test(`the Layer 2 election picks ${rest.owner ?? 'no node'} if ${name}`, () => {
     const cluster = buildClusterState(
       { nodes: NODES.map((each) => buildNode(each)), l2: [buildL2Advertisement(NODES, { interfaces })] },
-      { unusable: new Map(on.map((each) => [each, [unusable]])), hasLegacySpeaker: rest.hasLegacySpeaker ?? false },
+      { unusable: new Map(on.map((each) => [each, [unusable]])), hasUpstreamSpeaker: rest.hasUpstreamSpeaker ?? false },
     )
     const web = buildService({ ips, annotations: rest.isShared ? { 'metallb.io/allow-shared-ip': 'key' } : {} })
     assert.equal(runL2Election(web, [buildReadyEndpoint('node-c')], cluster).owner, rest.owner)

@@ -9,6 +9,7 @@ import {
   buildPool,
   buildReadyEndpoint,
   buildService,
+  type ClusterStateFields,
   type ClusterStateSpec,
 } from '../../test/framework/builders/plan/cluster-state-fixture.ts'
 import type { Endpoint } from '../model/service/endpoint-slice.ts'
@@ -17,7 +18,6 @@ import { parseCidr } from '../net/prefix.ts'
 import type { HealthCheckKey } from './health-check.ts'
 import { planL2, runL2Election } from './l2.ts'
 import { NodeSubnetIndex } from './node-subnet-index.ts'
-import type { ClusterState } from './planner-input.ts'
 import type { SkipReason } from './skip-reason.ts'
 
 // The hash of 10.0.0.1 ranks node-b first, then node-a, then node-c.
@@ -29,7 +29,7 @@ type Case = {
   service?: Service
   endpoints?: readonly Endpoint[]
   spec?: ClusterStateSpec
-  fields?: Partial<ClusterState>
+  fields?: ClusterStateFields
   /** The node to plan for; node-b by default. */
   node?: string
 }
@@ -455,12 +455,12 @@ const OWNER_CASES: Readonly<{ name: string; testCase: Case; owner: string | null
   { name: 'keeps the owner if all nodes are drained', testCase: { fields: withDrained(...NODES) }, owner: 'node-b' },
   {
     name: 'skips a successor that does not support draining',
-    testCase: { fields: { ...withDrained('node-b'), legacySpeakers: new Set(['node-a']) } },
+    testCase: { fields: { ...withDrained('node-b'), upstreamSpeakers: new Set(['node-a']) } },
     owner: 'node-c',
   },
   {
     name: 'keeps a drained owner if no other speaker supports draining',
-    testCase: { fields: { ...withDrained('node-b'), legacySpeakers: new Set(['node-a', 'node-c']) } },
+    testCase: { fields: { ...withDrained('node-b'), upstreamSpeakers: new Set(['node-a', 'node-c']) } },
     owner: 'node-b',
   },
   {

@@ -10,13 +10,15 @@ import {
   buildPeer,
   buildReadyEndpoint,
   buildService,
+  type ClusterStateFields,
+  changeClusterState,
 } from '../../test/framework/builders/plan/cluster-state-fixture.ts'
 import { findBalancingTargets } from '../features/forwarding/balancing.ts'
 import type { Peer } from '../model/peer/peer.ts'
 import { planBgp } from './bgp.ts'
 import { PlanDependencyIndex } from './dependency-index.ts'
 import { isBgpStatusReporter } from './elect-bgp-status-writer.ts'
-import { computeSessionId, indexLiveSessions } from './last-routes.ts'
+import { assumeSessionsDown, computeSessionId } from './last-routes.ts'
 import { checkSessionsEstablished } from './not-announced-reason.ts'
 import type { ClusterState } from './planner-input.ts'
 
@@ -36,7 +38,7 @@ type Topology = Readonly<{
   advertisedTo?: readonly string[]
   /** The sessions that are down, as `NODE PEER`. */
   down?: readonly string[]
-  fields?: Partial<ClusterState>
+  fields?: ClusterStateFields
 }>
 
 function parseSessions(sessions: readonly string[]) {
@@ -52,7 +54,7 @@ function buildState({ peers, peerFields, advertisedTo, down = [], fields }: Topo
       return buildPeer(name, nodes, { address, ...peerFields?.[name] })
     }),
   })
-  return { ...state, liveBgpSessions: indexLiveSessions(parseSessions(down), state.model), ...fields }
+  return changeClusterState(assumeSessionsDown(state, parseSessions(down)), fields)
 }
 
 function listPeers(node: string, clusterState: ClusterState, endpoints = ENDPOINTS): string[] {
@@ -153,7 +155,7 @@ const TOPOLOGY_CASES: readonly (Topology & Readonly<{ name: string; expected: re
 ]
 for (const { name, expected, ...topology } of TOPOLOGY_CASES) {
   test(`planBgp keeps ${expected.length} of the routes of a drained node if ${name}`, () => {
-    assert.deepEqual(listPeers('a', { ...buildState(topology), ...DRAINED }), expected)
+    assert.deepEqual(listPeers('a', changeClusterState(buildState(topology), DRAINED)), expected)
   })
 }
 
@@ -173,25 +175,31 @@ const REASON_CASES = [
 ]
 for (const { name, fields, endpoints = ENDPOINTS } of REASON_CASES) {
   test(`planBgp keeps only the upstream route of an edge node that ${name}`, () => {
-    assert.deepEqual(listPeers('a', { ...buildState(EDGE), ...fields }, endpoints), ['upstream'])
+    assert.deepEqual(listPeers('a', changeClusterState(buildState(EDGE), fields), endpoints), ['upstream'])
   })
 
   test(`planBgp keeps only the upstream route of a shared address on an edge node that ${name}`, () => {
     const sharer = { service: buildService({ key: 'default/other' }), endpoints: ENDPOINTS }
     const sharers = new Map([[SERVICE.key, [{ service: SERVICE, endpoints }, sharer]]])
 
-    assert.deepEqual(listPeers('a', { ...buildState(EDGE), ...fields, sharers }, endpoints), ['upstream'])
+    assert.deepEqual(listPeers('a', changeClusterState(buildState(EDGE), { ...fields, sharers }), endpoints), [
+      'upstream',
+    ])
   })
 
   test(`PlanDependencyIndex replans a Service on a node that ${name} when one session of its successor changes`, () => {
     const peers = { r4: 'ab', r6: 'ab' }
-    const [up, down] = [[], ['b r6']].map((sessions) => ({ ...buildState({ peers, down: sessions }), ...fields }))
+    const [up, down] = [[], ['b r6']].map((sessions) =>
+      changeClusterState(buildState({ peers, down: sessions }), fields),
+    )
     assert.ok(up && down)
     const index = new PlanDependencyIndex('a')
 
     planBgp(SERVICE, endpoints, index.createContext(SERVICE.key, up))
     assert.deepEqual(index.findAffected(new Set(), up, down), [SERVICE.key])
-    assert.deepEqual(index.findAffected(new Set(), up, { ...up, noBgpSession: new Set(['b']) }), [SERVICE.key])
+    assert.deepEqual(index.findAffected(new Set(), up, changeClusterState(up, { noBgpSession: new Set(['b']) })), [
+      SERVICE.key,
+    ])
 
     index.forget(SERVICE.key)
     planBgp(SERVICE, endpoints, index.createContext(SERVICE.key, down))
@@ -211,7 +219,7 @@ test('planBgp keeps no last route of a shared address on a node that cannot serv
 
 test('planBgp gives a drained node that has closed its sessions the last route of one IP family', () => {
   const state = buildState({ peers: { r4: 'ab', r6: 'ab' }, down: ['b r6'] })
-  const clusterState = { ...state, ...DRAINED, noBgpSession: new Set(['a']) }
+  const clusterState = changeClusterState(state, { ...DRAINED, noBgpSession: new Set(['a']) })
 
   const { announce, lastRoutes } = planBgp(SERVICE, ENDPOINTS, { clusterState, node: 'a' })
 

@@ -10,6 +10,7 @@ import type { ConfigModel } from '../model/config/config-model.ts'
 import type { Peer } from '../model/peer/peer.ts'
 import { type IpFamily, isSameIp } from '../net/ip.ts'
 import { doesAdvertisementTargetPeer, supportsFamily } from './bgp-routes.ts'
+import { assumeMetadata, createAssumption, type KnownMetadata } from './members/known-metadata.ts'
 import { sampleMatchingNodes } from './plan-node-dependencies.ts'
 import type { ClusterState, PlanContext, PlanDependencyPredicate } from './planner-input.ts'
 
@@ -20,8 +21,9 @@ export function computeSessionId(peer: string, family: IpFamily): number {
 
 /** Reports whether a node can send routes of an IP family to a BGPPeer. A session of unknown state counts as up. */
 function isSessionLive(node: string, peer: string, family: IpFamily, state: ClusterState): boolean {
-  if (state.noBgpSession?.has(node)) return false
-  return state.liveBgpSessions?.get(node)?.has(computeSessionId(peer, family)) ?? true
+  const known = state.metadata.get(node)
+  if (known?.noBgpSession) return false
+  return known?.liveBgpSessions?.has(computeSessionId(peer, family)) ?? true
 }
 
 /** Returns those of a node's routes that it can send, because their sessions are up. */
@@ -42,20 +44,24 @@ export function listNodePeers(node: string, { peers }: ConfigModel): readonly Pe
   return found
 }
 
-/** Builds `ClusterState.liveBgpSessions` for programs that know the sessions from status objects instead of gossip. */
-export function indexLiveSessions(
+const forgetLiveSessions = createAssumption({ liveBgpSessions: undefined })
+
+/**
+ * Returns a cluster state in which exactly the given sessions are missing from `liveBgpSessions`. It is for programs that
+ * know the sessions from status objects instead of gossip.
+ */
+export function assumeSessionsDown(
+  clusterState: ClusterState,
   downSessions: readonly Readonly<{ node: string; peer: string }>[],
-  { peers }: ConfigModel,
-): ReadonlyMap<string, ReadonlySet<number>> {
-  const index = new Map<string, ReadonlySet<number>>()
+): ClusterState {
+  const changes = new Map<string, KnownMetadata>()
   for (const [node, down] of Map.groupBy(downSessions, (session) => session.node)) {
-    const live = peers.filter(({ name, nodes }) => nodes.has(node) && !down.some(({ peer }) => peer === name))
-    index.set(
-      node,
-      new Set(live.flatMap(({ name }) => [computeSessionId(name, 'ipv4'), computeSessionId(name, 'ipv6')])),
-    )
+    const live = listNodePeers(node, clusterState.model).filter(({ name }) => !down.some(({ peer }) => peer === name))
+    const ids = live.flatMap(({ name }) => [computeSessionId(name, 'ipv4'), computeSessionId(name, 'ipv6')])
+    changes.set(node, { liveBgpSessions: new Set(ids) })
   }
-  return index
+
+  return { ...clusterState, metadata: assumeMetadata(forgetLiveSessions(clusterState.metadata), changes) }
 }
 
 const peerNodesCache = new WeakMap<ConfigModel['nodes'], WeakMap<Peer, ReadonlySet<string>>>()

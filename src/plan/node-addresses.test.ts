@@ -9,6 +9,7 @@ import {
   buildPeer,
   buildReadyEndpoint,
   buildService,
+  type ClusterStateFields,
 } from '../../test/framework/builders/plan/cluster-state-fixture.ts'
 import { parseIp } from '../net/ip.ts'
 import { planBgp } from './bgp.ts'
@@ -22,7 +23,7 @@ const SMALL = ['node-a', 'node-b', 'node-c']
 const LARGE = [...SMALL, ...Array.from({ length: 30 }, (_, at) => `node-${at}`)]
 
 /** The hash of 10.0.0.1 ranks node-c last, and it is that node's InternalIP. */
-function buildState(names: readonly string[], fields: Partial<ClusterState> = {}): ClusterState {
+function buildState(names: readonly string[], fields: ClusterStateFields = {}): ClusterState {
   const addresses = [parseIp('10.0.0.1') ?? assert.fail()]
   const nodes = names.map((name) => buildNode(name, name === 'node-c' ? { addresses } : {}))
   const ads = { l2: [buildL2Advertisement(names)], bgp: [buildBgpAdvertisement(names)] }

@@ -10,6 +10,7 @@ import {
   buildPeer,
   buildReadyEndpoint,
   buildService,
+  type ClusterStateFields,
   type ClusterStateSpec,
 } from '../../test/framework/builders/plan/cluster-state-fixture.ts'
 import { FLEET_ROUTE_RANK_ANNOTATION } from '../model/fleet/fleet-annotations.ts'
@@ -26,7 +27,6 @@ import {
   getNotAnnouncedReport,
   isNotAnnouncedReporter,
 } from './not-announced-reason.ts'
-import type { ClusterState } from './planner-input.ts'
 
 const NODES = [buildNode('a'), buildNode('b')]
 const ON_A: readonly Endpoint[] = [buildReadyEndpoint('a')]
@@ -157,7 +157,7 @@ const ONLY_A = { ...WITH_MEMBERLIST, speakers: new Set(['a']) }
 const REPORT_CASES: Readonly<{
   name: string
   spec: ClusterStateSpec
-  stateFields: Partial<ClusterState>
+  stateFields: ClusterStateFields
   fields: Partial<Service>
   expected: RegExp
 }>[] = [
@@ -224,8 +224,11 @@ for (const { name, spec, stateFields, fields, expected } of REPORT_CASES) {
 
 test('one metallb-ts speaker reports why a Service is not announced, or every speaker does if there is no memberlist', () => {
   const nodes = ['a', 'b', 'metallb']
-  const listReporters = (legacySpeakers: readonly string[], key: string) => {
-    const clusterState = buildClusterState({}, { speakers: new Set(nodes), legacySpeakers: new Set(legacySpeakers) })
+  const listReporters = (upstreamSpeakers: readonly string[], key: string) => {
+    const clusterState = buildClusterState(
+      {},
+      { speakers: new Set(nodes), upstreamSpeakers: new Set(upstreamSpeakers) },
+    )
     return nodes.filter((name) => isNotAnnouncedReporter(key, { clusterState, node: name })).join()
   }
   const keys = Array.from({ length: 20 }, (_, at) => `default/web-${at}`)

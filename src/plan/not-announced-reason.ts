@@ -15,7 +15,8 @@ import { type BgpPlan, buildNoEndpointsResult, planBgp } from './bgp.ts'
 import { resolveAssignedAddresses } from './eligibility.ts'
 import { buildServedByOtherClusterResult, resolveFleetRoute } from './fleet-routes.ts'
 import { type L2Plan, planL2, planL2ForAllNodes } from './l2.ts'
-import { indexLiveSessions } from './last-routes.ts'
+import { assumeSessionsDown } from './last-routes.ts'
+import { assumeMetadata, describeInterfaces } from './members/known-metadata.ts'
 import { DEPENDS_ON_ALL_NODES, sampleMatchingNodes } from './plan-node-dependencies.ts'
 import type { ClusterState, PlanContext, PlanDependency } from './planner-input.ts'
 import { formatService, type SkippedPlan, type SkipReason } from './skip-reason.ts'
@@ -101,7 +102,7 @@ export function checkSessionsEstablished(
   if (planL2ForAllNodes(service, endpoints, clusterState).announcer) return null
 
   const downByNode = Map.groupBy(sessionsDown, ({ node }) => node)
-  const withSessions = { ...clusterState, liveBgpSessions: indexLiveSessions(sessionsDown, clusterState.model) }
+  const withSessions = assumeSessionsDown(clusterState, sessionsDown)
   const neededButDown = new Set<DownBgpSession>()
   for (const node of clusterState.speakers) {
     const plan = planBgp(service, endpoints, { clusterState: withSessions, node })
@@ -151,8 +152,8 @@ const REPORTER_CACHE = new WeakMap<ClusterState, readonly string[]>()
  * Returns the speakers that may report why a Service is not announced. Speakers on unreachable nodes are left out,
  * because the leading controller ignores their reports. If all nodes appear unreachable, that rule does not apply.
  */
-function listReporters({ speakers, legacySpeakers, model }: ClusterState): readonly string[] {
-  const nativeSpeakers = [...speakers].filter((name) => !legacySpeakers?.has(name)).toSorted()
+function listReporters({ speakers, metadata, model }: ClusterState): readonly string[] {
+  const nativeSpeakers = [...speakers].filter((name) => !metadata.get(name)?.isUpstream).toSorted()
   const existsAndIsReachable = (name: string) => model.nodes.get(name)?.isUnreachable === false
   const reachable = nativeSpeakers.filter(existsAndIsReachable)
   return reachable.length > 0 ? reachable : nativeSpeakers
@@ -212,7 +213,8 @@ function restrictToLocalKnowledge(
   if (!owner || hasBgpAnnouncer(service, endpoints, clusterState)) return clusterState
 
   const speakers = new Set(clusterState.model.nodes.get(owner)?.isUnreachable ? [] : [owner])
-  return { ...clusterState, speakers, interfaces: new Map([[node, interfaces]]) }
+  const metadata = assumeMetadata(clusterState.metadata, [[node, describeInterfaces(interfaces)]])
+  return { ...clusterState, speakers, metadata }
 }
 
 /** Number of nodes per advertisement that `getNotAnnouncedDependencies` samples. */

@@ -6,6 +6,7 @@
  * plans.
  */
 import { crc32 } from 'node:zlib'
+import { summarizeMetadata } from './members/known-metadata.ts'
 import type { ClusterState, PlanDependencyPredicate } from './planner-input.ts'
 
 /** Marks a Service's announcement plan as depending on all nodes, so that a change of any node may invalidate it. */
@@ -22,12 +23,12 @@ export const MAX_SPEAKERS_FOR_FULL_ELECTION = 16
  * in small clusters. They also do not while a node is drained and some speakers do not support draining. In that case,
  * the order of two nodes can depend on a third node.
  */
-export function canTrackDependencies({ speakers, drained, legacySpeakers }: ClusterState): boolean {
+export function canTrackDependencies({ speakers, metadata }: ClusterState): boolean {
   const isSmallCluster = speakers.size <= MAX_SPEAKERS_FOR_FULL_ELECTION
   if (isSmallCluster) return false
 
-  const isDrainingAmongLegacySpeakers = Boolean(drained?.size && legacySpeakers?.size)
-  return !isDrainingAmongLegacySpeakers
+  const { hasDrainedNode, hasSpeakerWithoutDrain } = summarizeMetadata(metadata)
+  return !(hasDrainedNode && hasSpeakerWithoutDrain)
 }
 
 const nodeArrayCache = new WeakMap<ReadonlySet<string>, readonly string[]>()

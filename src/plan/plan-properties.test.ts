@@ -22,6 +22,7 @@ import { formatCidr } from '../net/prefix.ts'
 import { planBgp } from './bgp.ts'
 import { groupEquivalentBgpNodes } from './equivalent-bgp-nodes.ts'
 import { planL2, planL2ForAllNodes, runL2Election } from './l2.ts'
+import { createAssumption } from './members/known-metadata.ts'
 import type { ClusterState } from './planner-input.ts'
 
 const NODES = ['n1', 'n2', 'n3', 'n4', 'n5']
@@ -80,15 +81,15 @@ const clusterStates: fc.Arbitrary<ClusterState> = fc
     peers: fc.tuple(...PEERS.map(arbitraryPeer)),
     speakers: someNodes,
     drained: fc.oneof(fc.constant([]), someNodes),
-    legacySpeakers: fc.oneof(fc.constant([]), someNodes),
+    upstreamSpeakers: fc.oneof(fc.constant([]), someNodes),
     interfaces: fc.array(fc.tuple(fc.constantFrom(...NODES), fc.subarray(INTERFACES)), { maxLength: 3 }),
     ignoreExcludeLabel: fc.boolean(),
   })
-  .map(({ speakers, drained, legacySpeakers, interfaces, ignoreExcludeLabel, ...spec }) =>
+  .map(({ speakers, drained, upstreamSpeakers, interfaces, ignoreExcludeLabel, ...spec }) =>
     buildClusterState(spec, {
       speakers: new Set(speakers),
       drained: new Set(drained),
-      legacySpeakers: new Set(legacySpeakers),
+      upstreamSpeakers: new Set(upstreamSpeakers),
       interfaces: new Map(interfaces.map(([name, names]) => [name, new Set(names)])),
       ignoreExcludeLabel,
     }),
@@ -124,6 +125,9 @@ const withSpeakers = (clusterState: ClusterState, ...names: string[]): ClusterSt
   speakers: new Set(names),
 })
 
+const undrain = createAssumption({ drained: false })
+const replaceUpstreamSpeakers = createAssumption({ isUpstream: false })
+
 const reverseSet = (names: ReadonlySet<string>) => new Set([...names].toReversed())
 const reverseMap = <T>(entries: ReadonlyMap<string, T>) => new Map([...entries].toReversed())
 
@@ -148,9 +152,8 @@ function reverseUnordered(clusterState: ClusterState): ClusterState {
   return {
     model: { ...model, l2ByPool: l2, bgpByPool: bgp, peers, nodes: reverseMap(model.nodes) },
     speakers: reverseSet(clusterState.speakers),
-    drained: reverseSet(clusterState.drained ?? new Set()),
-    legacySpeakers: reverseSet(clusterState.legacySpeakers ?? new Set()),
-    interfaces: reverseMap(clusterState.interfaces),
+    metadata: reverseMap(clusterState.metadata),
+    rules: clusterState.rules,
     ignoreExcludeLabel: clusterState.ignoreExcludeLabel,
   }
 }
@@ -217,13 +220,14 @@ test('groupEquivalentBgpNodes groups nodes that have the same BGP plan, apart fr
 test('draining never removes the last announcer and never moves an address to a speaker without drain support', async () => {
   await fc.assert(
     fc.property(services, endpointLists, clusterStates, (svc, endpoints, clusterState) => {
-      const { drained = new Set(), legacySpeakers = new Set() } = clusterState
-      const undrained = { ...clusterState, drained: new Set<string>() }
+      const { metadata } = clusterState
+      const undrained = { ...clusterState, metadata: undrain(metadata) }
       const [before, after] = [undrained, clusterState].map((each) => runL2Election(svc, endpoints, each))
       assert.equal(before?.owner === null, after?.owner === null)
-      const successors = before?.order.filter((name) => !drained.has(name) && !legacySpeakers.has(name)) ?? []
+      const successors =
+        before?.order.filter((name) => !metadata.get(name)?.drained && !metadata.get(name)?.isUpstream) ?? []
       const hasMoved = before?.owner !== after?.owner
-      assert.equal(hasMoved, drained.has(before?.owner ?? '') && successors.length > 0)
+      assert.equal(hasMoved, metadata.get(before?.owner ?? '')?.drained === true && successors.length > 0)
       if (hasMoved) assert.equal(after?.owner, successors[0])
       const findBgpAnnouncers = (each: ClusterState) =>
         NODES.filter(
@@ -238,7 +242,7 @@ test('draining never removes the last announcer and never moves an address to a 
 test('runL2Election keeps the owner when another node leaves, and elects the next node in order when the owner leaves', async () => {
   await fc.assert(
     fc.property(services, endpointLists, clusterStates, (svc, endpoints, generated) => {
-      const clusterState = { ...generated, legacySpeakers: new Set<string>() }
+      const clusterState = { ...generated, metadata: replaceUpstreamSpeakers(generated.metadata) }
       const { owner, order } = runL2Election(svc, endpoints, clusterState)
       for (const removed of clusterState.speakers) {
         const rest = withSpeakers(clusterState, ...[...clusterState.speakers].filter((name) => name !== removed))
@@ -286,7 +290,7 @@ test('planBgp returns at most one route per peer and prefix, and only for peers 
 test('planBgp for several advertisements equals the merged routes of each advertisement alone', async () => {
   await fc.assert(
     fc.property(services, endpointLists, clusterStates, (svc, endpoints, generated) => {
-      const clusterState = { ...generated, drained: new Set<string>() }
+      const clusterState = { ...generated, metadata: undrain(generated.metadata) }
       // The plan of a leaving node depends on what the other nodes announce.
       fc.pre(!clusterState.model.nodes.get('n1')?.leaving)
       const planRoutes = (ads: readonly BgpAdvertisement[]) => {

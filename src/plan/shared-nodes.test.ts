@@ -12,6 +12,7 @@ import {
   buildPool,
   buildReadyEndpoint,
   buildService,
+  type ClusterStateFields,
 } from '../../test/framework/builders/plan/cluster-state-fixture.ts'
 import { countBalancedEndpoints } from '../features/forwarding/balancing.ts'
 import { SharerIndex } from '../ipam/sharer-index.ts'
@@ -54,7 +55,7 @@ function buildSharers(specs: readonly SharerSpec[]): readonly ServiceWithEndpoin
   }))
 }
 
-function buildState(group: readonly ServiceWithEndpoints[], fields: Partial<ClusterState> = {}): ClusterState {
+function buildState(group: readonly ServiceWithEndpoints[], fields: ClusterStateFields = {}): ClusterState {
   const sharers = new SharerIndex()
   for (const sharer of group.toReversed()) sharers.set(sharer.service.key, sharer)
   const peers = [buildPeer('tor', NODES, { dualStackAddressFamily: true })]
@@ -71,7 +72,7 @@ function buildState(group: readonly ServiceWithEndpoints[], fields: Partial<Clus
 function listAnnouncers(
   plan: typeof planL2 | typeof planBgp,
   specs: readonly SharerSpec[],
-  fields?: Partial<ClusterState>,
+  fields?: ClusterStateFields,
 ): string[][] {
   const group = buildSharers(specs)
   const clusterState = buildState(group, fields)
@@ -89,7 +90,7 @@ const markLastResort = (node: string, flags: object) => ({
 const CASES: readonly Readonly<{
   name: string
   sharers: readonly SharerSpec[]
-  state?: Partial<ClusterState>
+  state?: ClusterStateFields
   expected: readonly (readonly string[])[]
 }>[] = [
   {

@@ -9,6 +9,7 @@ import {
   buildPeer,
   buildReadyEndpoint,
   buildService,
+  type ClusterStateFields,
   type ClusterStateSpec,
 } from '../../test/framework/builders/plan/cluster-state-fixture.ts'
 import type { Endpoint } from '../model/service/endpoint-slice.ts'
@@ -17,7 +18,6 @@ import { parseCidr } from '../net/prefix.ts'
 import { planBgp } from './bgp.ts'
 import { planL2 } from './l2.ts'
 import { NodeSubnetIndex } from './node-subnet-index.ts'
-import type { ClusterState } from './planner-input.ts'
 
 // The hash of 10.0.0.1 ranks node-b first, then node-a, then node-c.
 const [A, B, C] = ['node-a', 'node-b', 'node-c'] as const
@@ -34,7 +34,7 @@ type Case = Readonly<{
   endpoints?: readonly Endpoint[]
   service?: Partial<Service> & Readonly<{ ips?: readonly string[] }>
   spec?: ClusterStateSpec
-  cluster?: Partial<ClusterState>
+  cluster?: ClusterStateFields
   layer2: string
   bgp: readonly string[]
 }>
@@ -73,7 +73,7 @@ const CASES: readonly Case[] = [
   },
   {
     name: 'treat terminating endpoints as ready in MetalLB compatibility mode',
-    cluster: { treatsTerminatingAsReady: true },
+    cluster: { prefersReady: false },
     layer2: B,
     bgp: [B, C],
   },

@@ -18,9 +18,9 @@ const NO_NODES: ReadonlySet<string> = new Set()
 export function findNodesWithOnlyTerminatingEndpoints(
   { externalTrafficPolicy }: Pick<SpeakerCachedService, 'externalTrafficPolicy'>,
   endpoints: readonly Endpoint[],
-  { treatsTerminatingAsReady }: Pick<ClusterState, 'treatsTerminatingAsReady'>,
+  { rules }: Pick<ClusterState, 'rules'>,
 ): ReadonlySet<string> {
-  if (externalTrafficPolicy !== 'Local' || treatsTerminatingAsReady) return NO_NODES
+  if (externalTrafficPolicy !== 'Local' || !rules.prefersReady) return NO_NODES
   if (!endpoints.some(({ isTerminating }) => isTerminating)) return NO_NODES
 
   // `isTerminating` is set only for endpoints that can still serve.

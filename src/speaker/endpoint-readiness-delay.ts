@@ -9,6 +9,7 @@
  */
 import type { Clock, Timer } from '../lib/clock.ts'
 import type { Endpoint } from '../model/service/endpoint-slice.ts'
+import { DEFAULT_ELECTION_RULES } from '../plan/members/known-metadata.ts'
 import { findNodesWithOnlyTerminatingEndpoints } from '../plan/terminating-endpoints.ts'
 
 /**
@@ -19,7 +20,9 @@ const ENDPOINT_READINESS_DELAY_MS = 2000
 
 /** Returns the nodes whose endpoints are all terminating, whatever the Service's traffic policy and the flags are. */
 function findTerminatingNodes(endpoints: readonly Endpoint[]): ReadonlySet<string> {
-  return findNodesWithOnlyTerminatingEndpoints({ externalTrafficPolicy: 'Local' }, endpoints, {})
+  return findNodesWithOnlyTerminatingEndpoints({ externalTrafficPolicy: 'Local' }, endpoints, {
+    rules: DEFAULT_ELECTION_RULES,
+  })
 }
 
 /**

@@ -193,7 +193,7 @@ export class MoveRecorder {
   #measureGapMs(takeover: TimedTakeover, from: string, cause: MoveCause): number | undefined {
     const { membership } = this.#options
     const { atMs, previousState, lost, wasDeclaredDead } = takeover
-    if (!membership || wasDeclaredDead || previousState.legacySpeakers?.has(from)) return undefined
+    if (!membership || wasDeclaredDead || previousState.metadata.get(from)?.isUpstream) return undefined
 
     const silentMs = atMs - (membership.getDeparture(from)?.lastHeardMs ?? Number.NaN)
     if (cause === 'speakerDied' && silentMs > 0) return Math.round(silentMs)
@@ -210,8 +210,8 @@ export class MoveRecorder {
   /** Records the routes of a speaker that is gone, which it could not record itself. */
   *#recordLostRoutes(node: string, clusterState: ClusterState): Generator<void> {
     const { services, membership, log, stats } = this.#options
-    const { model, noBgpSession } = clusterState
-    if (model.peers.length === 0 || noBgpSession?.has(node)) return
+    const { model, metadata } = clusterState
+    if (model.peers.length === 0 || metadata.get(node)?.noBgpSession) return
 
     // A node that is cut off loses all its peers, whose routes are fine. Of two nodes, neither can tell which it is.
     if (membership?.getDeparture(node)?.wasCutOff && model.nodes.size > 2) return

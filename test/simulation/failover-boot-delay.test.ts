@@ -84,7 +84,14 @@ test('a node that has booted does not wait if no other node announces', async ()
 
   assert.deepEqual(cluster.listOwnedAddresses(cluster.getNode(0)), cluster.ips)
   assert.deepEqual(watchFindings(cluster.getNode(0)), [])
-  assert.equal(cluster.getNode(0).membership.view()?.bootDelays?.size, 0)
+  assert.equal(
+    cluster
+      .getNode(0)
+      .membership.view()
+      ?.metadata.values()
+      .some(({ bootDelayEndMs }) => bootDelayEndMs),
+    false,
+  )
 })
 
 /** Starts three speakers one after another, and returns how often an address has changed its owner. */

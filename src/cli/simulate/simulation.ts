@@ -19,6 +19,12 @@ import { CEL_VALIDATED_CODES } from '../../model/config/problem-codes.ts'
 import { formatDidYouMeanHint } from '../../model/message-format.ts'
 import { listDrainedNodes } from '../../model/node/node.ts'
 import { formatCidr } from '../../net/prefix.ts'
+import {
+  assumeMetadata,
+  DEFAULT_ELECTION_RULES,
+  describeInterfaces,
+  type MetadataByNode,
+} from '../../plan/members/known-metadata.ts'
 import { NodeSubnetIndex } from '../../plan/node-subnet-index.ts'
 import type { ClusterState } from '../../plan/planner-input.ts'
 import { listNamespacesWithUnknownLabels, NAMESPACE_DEPENDENT_ERROR_CODES } from '../api-server-defaults.ts'
@@ -200,15 +206,24 @@ function buildSnapshot(cluster: SimulatedCluster, { model, assignment, settings 
   const state: ClusterState | null = model && {
     model,
     speakers: new Set(speakers),
-    interfaces,
+    metadata: buildMetadata(model, interfaces),
+    rules: { ...DEFAULT_ELECTION_RULES, prefersReady: settings.prefersReady },
     networks: new NodeSubnetIndex(settings.networks),
     ignoreExcludeLabel: settings.ignoreExcludeLabel,
-    treatsTerminatingAsReady: !settings.prefersReady,
-    drained: listDrainedNodes(model.nodes),
   }
 
   const announcements = new AnnouncementSimulator(cluster, { state, speakers, features }, sorted)
   return { services, announcements }
+}
+
+/** Returns what the speakers would publish, as far as the Nodes and --interfaces tell. */
+function buildMetadata({ nodes }: ClusterState['model'], interfaces: SimulationSettings['interfaces']): MetadataByNode {
+  const metadata = new Map(interfaces.entries().map(([node, names]) => [node, describeInterfaces(names)]))
+  const drained = [...listDrainedNodes(nodes)]
+  return assumeMetadata(
+    metadata,
+    drained.map((node) => [node, { drained: true }]),
+  )
 }
 
 /**

@@ -11,11 +11,11 @@ import {
   buildPool,
   buildReadyEndpoint,
   buildService,
+  type ClusterStateFields,
 } from '../../../test/framework/builders/plan/cluster-state-fixture.ts'
 import type { Endpoint } from '../../model/service/endpoint-slice.ts'
 import { parseCidr } from '../../net/prefix.ts'
 import { NodeSubnetIndex } from '../../plan/node-subnet-index.ts'
-import type { ClusterState } from '../../plan/planner-input.ts'
 import {
   assignDataPathProbes,
   assignSuccessorProbes,
@@ -38,7 +38,7 @@ type AssignmentCase = Readonly<{
   /** The nodes that the advertisement of each kind selects. */
   l2?: readonly string[]
   bgp?: readonly string[]
-  state?: Partial<ClusterState>
+  state?: ClusterStateFields
   service?: Parameters<typeof buildService>[0]
   /** Each entry is "prober > announcing node, protocol, next hop". */
   expected: readonly string[]
@@ -204,13 +204,13 @@ const SUCCESSOR_CASES: readonly Readonly<
   { name: 'only if a drain moves the address', cause: 'drain', state: { drained: new Set(['b', 'c']) }, expected: [] },
   {
     name: 'that runs MetalLB, after a failure',
-    state: { legacySpeakers: new Set(['b']) },
+    state: { upstreamSpeakers: new Set(['b']) },
     expected: ['b 192.168.1.2 192.168.1.2'],
   },
   {
     name: 'that does not run MetalLB, for a drain',
     cause: 'drain',
-    state: { legacySpeakers: new Set(['b']) },
+    state: { upstreamSpeakers: new Set(['b']) },
     expected: ['c 192.168.1.3 192.168.1.3'],
   },
 ]

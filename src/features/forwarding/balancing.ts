@@ -8,6 +8,7 @@ import { planBgp } from '../../plan/bgp.ts'
 import { buildEligibilityInput, findServiceAdvertisements, resolveAssignedAddresses } from '../../plan/eligibility.ts'
 import { findSharedElection } from '../../plan/l2.ts'
 import { findL2Candidates } from '../../plan/l2-candidates.ts'
+import { createAssumption } from '../../plan/members/known-metadata.ts'
 import type { ClusterState } from '../../plan/planner-input.ts'
 
 /** Time until a node with a new endpoint is searched for flows. That node has written its buckets by then. */
@@ -73,6 +74,8 @@ export function countBalancedEndpoints(
   return counts
 }
 
+const ignoreBootDelaysAndSessions = createAssumption({ bootDelayEndMs: undefined, liveBgpSessions: undefined })
+
 /**
  * Returns the nodes that may get new flows of a `Local` Service: those that advertise it by BGP, and the candidates of its
  * Layer 2 election, unless they are drained.
@@ -90,17 +93,16 @@ export function findBalancingTargets(
   // the loss of one of a node's sessions does not change the targets.
   const clusterState = {
     ...state,
-    failback: undefined,
-    bootDelays: undefined,
-    liveBgpSessions: undefined,
+    metadata: ignoreBootDelaysAndSessions(state.metadata),
+    rules: { ...state.rules, delaysFailback: false },
     draining: false,
   }
-  const { model, speakers, drained, noBgpSession } = clusterState
+  const { model, speakers, metadata } = clusterState
   const { l2, bgp } = findServiceAdvertisements(service, assigned.pool.name, clusterState)
   const input = buildEligibilityInput(service, endpoints, { clusterState, ads: l2, assigned })
 
   const hasRoute = (node: string) => {
-    if (!speakers.has(node) || noBgpSession?.has(node)) return false
+    if (!speakers.has(node) || metadata.get(node)?.noBgpSession) return false
 
     // A node with `lastRoutes` announces only where no better node does, so its Pods get no share.
     const plan = planBgp(service, endpoints, { clusterState, node })
@@ -108,7 +110,7 @@ export function findBalancingTargets(
   }
   const routed = bgp.length > 0 ? [...(input.serving ?? [])].filter(hasRoute) : []
 
-  const isStaying = (node: string) => !drained?.has(node) && !model.nodes.get(node)?.leaving
+  const isStaying = (node: string) => !metadata.get(node)?.drained && !model.nodes.get(node)?.leaving
   const candidates = findSharedElection(service, clusterState)?.candidates ?? findL2Candidates(input)
   return new Set([...candidates, ...routed].filter(isStaying))
 }

@@ -9,6 +9,7 @@ import type { SpeakerCachedService } from '../../model/service/service.ts'
 import { formatIp, parseIp } from '../../net/ip.ts'
 import { planL2, planL2ForAllNodes } from '../../plan/l2.ts'
 import { createOutranksPredicate, electL2OwnerNode } from '../../plan/l2-election.ts'
+import { canSendProbes } from '../../plan/members/known-metadata.ts'
 import { DEPENDS_ON_ALL_NODES, sampleMatchingNodes } from '../../plan/plan-node-dependencies.ts'
 import type { ClusterState, PlanContext } from '../../plan/planner-input.ts'
 
@@ -48,7 +49,7 @@ function selectProberNode({ ip, owner }: L2ProbeTarget, { clusterState, dependsO
   if (!isInSubnet(owner)) return owner
 
   const candidates = [...clusterState.speakers].filter(
-    (speaker) => speaker !== owner && isInSubnet(speaker) && canProbe(speaker, clusterState),
+    (speaker) => speaker !== owner && isInSubnet(speaker) && canSendProbes(clusterState.metadata.get(speaker)),
   )
   const prober = electL2OwnerNode({ candidates, ads: [], ip })
 
@@ -70,7 +71,7 @@ function isAmongFirstTwo(text: string, { clusterState, node, dependsOn }: PlanCo
 
   const outranksThisNode = createOutranksPredicate(node, { ads: [], ip: formatIp(ip) })
   const isBetterCandidate = (speaker: string) =>
-    isInSubnet(speaker) && canProbe(speaker, clusterState) && outranksThisNode(speaker)
+    isInSubnet(speaker) && canSendProbes(clusterState.metadata.get(speaker)) && outranksThisNode(speaker)
 
   // The search stops at two better candidates. While both remain, no change of another node can alter the result.
   const betterCandidates = sampleMatchingNodes(clusterState.speakers, { seed: text, count: 2 }, isBetterCandidate)
@@ -91,8 +92,4 @@ function isOffSubnetOwner(
 function createSubnetPredicate(text: string, { networks }: ClusterState): (node: string) => boolean {
   const ip = parseIp(text)
   return (ip && networks?.createContainsPredicate(ip)) ?? (() => false)
-}
-
-function canProbe(node: string, { l2Disabled, legacySpeakers }: ClusterState): boolean {
-  return !l2Disabled?.has(node) && !legacySpeakers?.has(node)
 }

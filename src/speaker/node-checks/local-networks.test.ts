@@ -30,7 +30,11 @@ function listReported(
   const networks = new NodeSubnetIndex(
     new Map(withPool.map((one) => [one, [parseCidr('10.9.0.0/24') ?? assert.fail()]])),
   )
-  const memberlist = { speakers: new Set(live), legacySpeakers: new Set(metallb), networks }
+  const memberlist = {
+    speakers: new Set(live),
+    metadata: new Map(metallb.map((one) => [one, { isUpstream: true }])),
+    networks,
+  }
   const pools = withPool.length > 0 ? [buildPoolObject('lan', ['10.9.0.128/25'])] : []
   const { model } = loadConfig([...NODES, ...pools], { namespace: NAMESPACE })
   return buildNetworksStatus({ node: name, model, links: [{ ...ETH0, addresses }], memberlist }, () => SETTINGS)

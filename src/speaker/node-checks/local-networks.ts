@@ -21,7 +21,7 @@ export type LocalNetworksInput = Readonly<{
    * The memberlist view, or null without a memberlist. No speaker then knows which others are alive, so each reports
    * its networks.
    */
-  memberlist: Pick<MembershipView, 'speakers' | 'legacySpeakers' | 'networks'> | null
+  memberlist: Pick<MembershipView, 'speakers' | 'metadata' | 'networks'> | null
 }>
 
 /** The node's default gateways and DNS name servers. Read only by a speaker that has a network to report. */
@@ -41,9 +41,9 @@ function selectReportedNetworks({
   links,
   memberlist,
 }: LocalNetworksInput): readonly Cidr[] {
-  // Legacy speakers are MetalLB's, which report no networks.
+  // MetalLB's speakers report no networks.
   const earlierSpeakers = [...(memberlist?.speakers ?? [])].filter(
-    (name) => name < node && !memberlist?.legacySpeakers.has(name),
+    (name) => name < node && !memberlist?.metadata.get(name)?.isUpstream,
   )
   const isFirstOfCluster = earlierSpeakers.length === 0
 

@@ -188,7 +188,9 @@ export class LastResortTracker {
     const lostGateways = new Set(this.#lostGateways)
 
     speakerList.updateMetadata({
-      lastResort: { isNotReady: !this.#hasBeenReady && isNotReady, hasExcludeLabel, lostGateways, flappingPools },
+      lastResort: { isNotReady: !this.#hasBeenReady && isNotReady, hasExcludeLabel },
+      lostGateways,
+      flappingPools,
       reachableGateways: this.#gateways.answering,
     })
 

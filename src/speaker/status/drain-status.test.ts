@@ -1,7 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { buildClusterState, buildNode } from '../../../test/framework/builders/plan/cluster-state-fixture.ts'
+import {
+  buildClusterState,
+  buildNode,
+  changeClusterState,
+} from '../../../test/framework/builders/plan/cluster-state-fixture.ts'
 import { createLog } from '../../lib/log.ts'
 import { computeSessionId } from '../../plan/last-routes.ts'
 import { AnnounceDecisionLog, type AnnounceProtocol } from '../announce-decision-log.ts'
@@ -105,6 +109,6 @@ test('the drain status does not count a Service whose only router is down, until
 
   bgp.record('a/web', { announce: true, ips: ['192.0.2.1'], peers: ['outer'] })
 
-  assert.equal(tracker.update({ ...drained, liveBgpSessions })?.result?.status.remaining, 0)
+  assert.equal(tracker.update(changeClusterState(drained, { liveBgpSessions }))?.result?.status.remaining, 0)
   assert.equal(tracker.update(drained)?.result?.status.remaining, 1)
 })

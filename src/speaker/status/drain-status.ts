@@ -59,8 +59,8 @@ export class DrainStatusTracker {
    */
   update(cluster: ClusterState): Readonly<{ result: DrainResult | null }> | null {
     // `draining` means that a graceful shutdown still keeps this node's BGP routes announced.
-    const isHandoverComplete = !cluster.draining && cluster.drained?.has(this.#node)
-    if (!isHandoverComplete) {
+    const local = cluster.metadata.get(this.#node)
+    if (cluster.draining || !local?.drained) {
       const wasReported = this.#result !== null
       this.#result = null
       this.#fingerprint = ''
@@ -69,7 +69,7 @@ export class DrainStatusTracker {
 
     // Listing the Services is expensive, so it is skipped while the annotation, the sessions and all decisions are
     // unchanged.
-    this.#liveSessions = cluster.liveBgpSessions?.get(this.#node)
+    this.#liveSessions = local.liveBgpSessions
     const annotation = cluster.model.nodes.get(this.#node)?.drain ?? ''
     const changeCounts = ANNOUNCE_PROTOCOLS.map((protocol) => this.#decisions[protocol].changeCount)
     const fingerprint = [annotation, ...changeCounts, ...(this.#liveSessions ?? [])].join()

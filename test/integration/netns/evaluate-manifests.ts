@@ -13,6 +13,7 @@ import { parseService, type Service } from '../../../src/model/service/service.t
 import { formatCidr } from '../../../src/net/prefix.ts'
 import { planBgp } from '../../../src/plan/bgp.ts'
 import { planL2 } from '../../../src/plan/l2.ts'
+import { DEFAULT_ELECTION_RULES } from '../../../src/plan/members/known-metadata.ts'
 import { loadTestConfig } from '../../framework/builders/model/kube-objects.ts'
 
 export type ManifestEvaluation = Readonly<{
@@ -99,7 +100,8 @@ function planAnnouncements(
   const clusterState = {
     model,
     speakers: new Set(model.nodes.keys()),
-    interfaces: new Map(),
+    metadata: new Map(),
+    rules: DEFAULT_ELECTION_RULES,
     ignoreExcludeLabel: false,
   }
   const announcements: Record<string, string[]> = {}

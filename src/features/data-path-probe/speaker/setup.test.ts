@@ -9,6 +9,7 @@ import {
   buildPeer,
   buildReadyEndpoint,
   buildService,
+  type ClusterStateFields,
 } from '../../../../test/framework/builders/plan/cluster-state-fixture.ts'
 import { SimClock } from '../../../../test/framework/fake/clock.ts'
 import { buildLink } from '../../../../test/framework/fake/link-builder.ts'
@@ -25,7 +26,7 @@ import { createDataPathProber } from './setup.ts'
 
 const NODES = ['a', 'b', 'c']
 
-function buildState(fields: Partial<ClusterState>): ClusterState {
+function buildState(fields: ClusterStateFields): ClusterState {
   const networks = new NodeSubnetIndex(
     new Map(NODES.map((name) => [name, [parseCidr('192.168.1.0/24') ?? assert.fail()]])),
   )
@@ -36,7 +37,7 @@ function buildState(fields: Partial<ClusterState>): ClusterState {
   return buildClusterState(spec, { networks, ...fields })
 }
 
-async function startProber(count: number, initial: Partial<ClusterState>) {
+async function startProber(count: number, initial: ClusterStateFields) {
   const clock = new SimClock()
   const keys = Array.from({ length: count }, (_, at) => `default/s${at}`)
   const cached = { service: buildService(), uid: '', endpoints: [buildReadyEndpoint('a')] }
@@ -81,7 +82,7 @@ async function startProber(count: number, initial: Partial<ClusterState>) {
   prober.start()
   await clock.advance(10_000)
   queried.length = 0
-  const setState = (fields: Partial<ClusterState>) => {
+  const setState = (fields: ClusterStateFields) => {
     clusterState = buildState(fields)
     for (const observer of observers) observer.onClusterStateChanged?.()
   }

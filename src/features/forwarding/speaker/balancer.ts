@@ -4,6 +4,7 @@ import type { Clock, Timer } from '../../../lib/clock.ts'
 import { getTenantOfKey, TenantQuota } from '../../../lib/tenant-fair-share.ts'
 import { type IpFamily, isSameIp } from '../../../net/ip.ts'
 import type { BucketTargets } from '../../../nftables-agent/agent-protocol.ts'
+import { isAgentMissing } from '../../../plan/last-resort.ts'
 import type { ForwardingMetadata } from '../../../plan/members/forwarding-metadata.ts'
 import type { OnLinkNode, OnLinkNodeSet } from '../../../plan/on-link-nodes.ts'
 import type { ClusterState } from '../../../plan/planner-input.ts'
@@ -223,7 +224,7 @@ export class Balancer {
     // `searchedUntilMs` has exactly the impaired nodes.
     const targets = findBalancingTargets(service, endpoints, input.cluster).difference(state.searchedUntilMs)
     const getWeight = (name: string) => (targets.has(name) && !this.#lacksAgent(name) ? (counts.get(name) ?? 0) : 0)
-    const hasAgent = !input.cluster.lastResort?.get(node)?.isAgentMissing
+    const hasAgent = !isAgentMissing(node, input.cluster)
 
     const tables = new Map<IpFamily, BucketTable>()
     const included = new Set([node])
@@ -290,8 +291,8 @@ export class Balancer {
     return withFrozenRules.length === 1 ? withFrozenRules.find((name) => this.#lacksAgent(name)) : undefined
   }
 
-  #isSearchable({ name, canForward }: OnLinkNode, network: IngressNetwork, { noCarrier }: ClusterState): boolean {
-    const hasCarrier = !network.ingress.some((link) => noCarrier?.get(name)?.has(link))
+  #isSearchable({ name, canForward }: OnLinkNode, network: IngressNetwork, { metadata }: ClusterState): boolean {
+    const hasCarrier = !network.ingress.some((link) => metadata.get(name)?.noCarrierInterfaces?.has(link))
     return (canForward || this.#lacksAgent(name)) && hasCarrier && !this.#findObstacle(name, network)
   }
 
@@ -302,7 +303,7 @@ export class Balancer {
   /** Reports whether a node has no speaker, or its link to the router may be down. */
   #isImpaired(name: string, { cluster, networks }: BalancerInput): boolean {
     if (!cluster.speakers.has(name)) return true
-    return cluster.noBgpSession?.has(name) === true && networks.values().some(({ isBgpOnly }) => isBgpOnly)
+    return cluster.metadata.get(name)?.noBgpSession === true && networks.values().some(({ isBgpOnly }) => isBgpOnly)
   }
 
   /**

@@ -43,8 +43,7 @@ test('probeAddressOnDemand names another speaker if this one announces the addre
       memberlist: {
         speakers: new Set(['node-1', 'node-2']),
         networks: new NodeSubnetIndex(new Map()),
-        legacySpeakers: new Set(),
-        l2Disabled: new Set(),
+        metadata: new Map(),
       },
       macResolver: { findLink: () => ETH0, canProbe: () => true, isMigrating: false, whoHas: () => assert.fail() },
       doesKernelReply: () => false,

@@ -7,6 +7,7 @@
 import { awaitWithTimeout, type Clock } from '../../../lib/clock.ts'
 import { formatIp, type Ip } from '../../../net/ip.ts'
 import type { Link } from '../../../net/links.ts'
+import { canSendProbes } from '../../../plan/members/known-metadata.ts'
 import type { MembershipView } from '../../../plan/members/member-view.ts'
 import type { ProbeReplySenderIdentifier } from '../../../speaker/address-probe/reply-sender-identifier.ts'
 import type { SpeakerStateView } from '../../../speaker/read-only-state-view.ts'
@@ -14,7 +15,7 @@ import type { OnDemandL2ProbeResult } from '../on-demand-result.ts'
 
 type WhoHasDeps = Readonly<{
   view: Pick<SpeakerStateView, 'node' | 'decisions'>
-  memberlist: Pick<MembershipView, 'speakers' | 'networks' | 'legacySpeakers' | 'l2Disabled'> | null
+  memberlist: Pick<MembershipView, 'speakers' | 'networks' | 'metadata'> | null
   macResolver: Pick<ProbeReplySenderIdentifier, 'findLink' | 'canProbe' | 'whoHas' | 'isMigrating'>
   /** Returns whether this node's kernel replies for the address on the link. A node does not receive its own replies. */
   doesKernelReply(ip: string, link: Link): boolean
@@ -40,10 +41,9 @@ export async function probeAddressOnDemand(
   // This node delegates the query to another speaker on the network if it has no link there itself. It also delegates if
   // it owns the address, because it would not receive its own reply.
   const isOnNetwork = memberlist?.networks.createContainsPredicate(address)
-  const sendsProbes = (other: string) => !memberlist?.legacySpeakers.has(other) && !memberlist?.l2Disabled.has(other)
   const otherProber = memberlist?.speakers
     .values()
-    .find((other) => other !== node && isOnNetwork?.(other) && sendsProbes(other))
+    .find((other) => other !== node && isOnNetwork?.(other) && canSendProbes(memberlist.metadata.get(other)))
   if (otherProber !== undefined && (!link || isOwner)) return { instead: otherProber }
 
   // An empty `link` tells the caller that no speaker is in the network of the address.

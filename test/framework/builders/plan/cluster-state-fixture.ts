@@ -18,6 +18,13 @@ import type { Endpoint } from '../../../../src/model/service/endpoint-slice.ts'
 import type { Service } from '../../../../src/model/service/service.ts'
 import { parseIp } from '../../../../src/net/ip.ts'
 import { convertCidrToRange, formatCidr, parseCidr } from '../../../../src/net/prefix.ts'
+import { type LastResortState } from '../../../../src/plan/members/field-codecs.ts'
+import {
+  assumeMetadata,
+  DEFAULT_ELECTION_RULES,
+  describeInterfaces,
+  type KnownMetadata,
+} from '../../../../src/plan/members/known-metadata.ts'
 import type { ClusterState } from '../../../../src/plan/planner-input.ts'
 
 /** Builds the Service `default/web`, with one address from the default pool `a`. */
@@ -166,11 +173,75 @@ export type ClusterStateSpec = Readonly<{
   peers?: readonly Peer[]
 }>
 
+/** Fields of a cluster state, and the speakers' metadata. That is given by field, so a case lists only what differs. */
+export type ClusterStateFields = Partial<ClusterState> &
+  Readonly<{
+    drained?: ReadonlySet<string>
+    l2Disabled?: ReadonlySet<string>
+    noBgpSession?: ReadonlySet<string>
+    upstreamSpeakers?: ReadonlySet<string>
+    /** All interfaces that a node has. */
+    interfaces?: ReadonlyMap<string, ReadonlySet<string>>
+    noCarrier?: ReadonlyMap<string, ReadonlySet<string>>
+    unusable?: ReadonlyMap<string, KnownMetadata['unusable']>
+    liveBgpSessions?: ReadonlyMap<string, ReadonlySet<number>>
+    lastResort?: ReadonlyMap<string, LastResortFields>
+    /** Also turns the delayed failback on. */
+    failback?: ReadonlyMap<string, KnownMetadata['failback']> | undefined
+    /** The nodes in their boot delay, each with its position in the order in which these delays end. */
+    bootDelays?: ReadonlyMap<string, number>
+    hasUpstreamSpeaker?: boolean
+    prefersReady?: boolean
+  }>
+
+export type LastResortFields = LastResortState &
+  Pick<KnownMetadata, 'lostGateways' | 'flappingPools'> &
+  Readonly<{ isAgentMissing?: boolean }>
+
+/** Returns a cluster state with these fields, and with this metadata in addition to what it has. */
+export function changeClusterState(state: ClusterState, fields: ClusterStateFields = {}): ClusterState {
+  const { drained, l2Disabled, noBgpSession, upstreamSpeakers, interfaces, noCarrier, unusable, ...others } = fields
+  const { liveBgpSessions, lastResort, failback, bootDelays, hasUpstreamSpeaker, prefersReady, ...stateFields } = others
+  const { metadata, rules, ...rest } = { ...state, ...stateFields }
+
+  const changes = [
+    ...describeNodes(drained, () => ({ drained: true })),
+    ...describeNodes(l2Disabled, () => ({ l2Disabled: true })),
+    ...describeNodes(noBgpSession, () => ({ noBgpSession: true })),
+    ...describeNodes(upstreamSpeakers, () => ({ isUpstream: true })),
+    ...describeNodes(interfaces, describeInterfaces),
+    ...describeNodes(noCarrier, (names) => ({ noCarrierInterfaces: names })),
+    ...describeNodes(unusable, (list) => ({ unusable: list })),
+    ...describeNodes(liveBgpSessions, (ids) => ({ liveBgpSessions: ids })),
+    ...describeNodes(lastResort, describeLastResort),
+    ...describeNodes(failback, (value) => ({ failback: value })),
+    ...describeNodes(bootDelays, (position) => ({ bootDelayEndMs: 1 + position })),
+  ]
+  const changedRules = {
+    version: hasUpstreamSpeaker ? 0 : rules.version,
+    prefersReady: prefersReady ?? rules.prefersReady,
+    delaysFailback: failback !== undefined || rules.delaysFailback,
+  }
+
+  return { ...rest, metadata: assumeMetadata(metadata, changes), rules: changedRules }
+}
+
+function describeNodes<Value>(
+  values: Pick<ReadonlyMap<string, Value>, 'entries'> | undefined,
+  describe: (value: Value) => KnownMetadata,
+) {
+  return Array.from(values?.entries() ?? [], ([node, value]) => [node, describe(value)] as const)
+}
+
+function describeLastResort({ lostGateways, flappingPools, isAgentMissing = false, ...lastResort }: LastResortFields) {
+  return { lastResort, lostGateways, flappingPools, forwarding: { isAgentMissing } }
+}
+
 /**
  * Builds a cluster state in which every node has a live speaker. The default pool is `a`, with 10.0.0.0/8 and
  * 2001:db8::/64.
  */
-export function buildClusterState(spec: ClusterStateSpec, fields: Partial<ClusterState> = {}): ClusterState {
+export function buildClusterState(spec: ClusterStateSpec, fields: ClusterStateFields = {}): ClusterState {
   const { nodes = [], pools = [buildPool('a', '10.0.0.0/8', '2001:db8::/64')], l2 = [], bgp = [], peers = [] } = spec
   const model: ConfigModel = {
     pools,
@@ -183,5 +254,7 @@ export function buildClusterState(spec: ClusterStateSpec, fields: Partial<Cluste
   }
 
   const speakers = new Set(model.nodes.keys())
-  return { model, speakers, interfaces: new Map(), ignoreExcludeLabel: false, ...fields }
+  const metadata = new Map(speakers.values().map((name) => [name, {}]))
+  const state = { model, speakers, metadata, rules: DEFAULT_ELECTION_RULES, ignoreExcludeLabel: false }
+  return changeClusterState(state, fields)
 }
