@@ -2,7 +2,21 @@
 /**
  * Selects the nodes for an address that several Services, the sharers, have in common
  * (docs/concepts/election.md#shared-addresses). A node attracts the traffic of all ports, so all sharers use the same
- * nodes.
+ * nodes. If one sharer is dual-stack, the election covers both of its addresses.
+ *
+ * 1. The election starts with the nodes that are eligible for the oldest sharer. It keeps those that rank best by the
+ *    preferences 1 to 7 of that page, which include the sharer's health check. Each newer sharer narrows these nodes
+ *    down in the same way. A sharer without endpoints or without an advertisement takes no part. If it has Pods, it is
+ *    reachable through the node that announces the others.
+ * 2. A sharer for which none of the remaining nodes is eligible is left out.
+ * 3. The weights of all sharers' preferredNodeSelectors add up. Sharers with the same advertisements count once.
+ * 4. The hash uses the first address of the oldest sharer.
+ *
+ * BGP applies steps 1 and 2 only if the sharers are Local and have Pods on different nodes, have different traffic
+ * policies, or use allow-different-backends.
+ *
+ * While a member elects for each Service, health checks count only if all sharers have the same check. Sharers with
+ * allow-different-backends still keep their common nodes.
  */
 import type { ConfigModel } from '../model/config/config-model.ts'
 import { formatList, getNames } from '../model/message-format.ts'
