@@ -169,7 +169,7 @@ publish: ## Push and sign the images and the chart of build/release/
 publish-github: ## Attach the files of build/release/ to the GitHub release of RELEASE_TAG
 	@tools/release/publish github
 
-publish-npm: ## Publish the CLI of build/release/ to npm, if NPM_TOKEN is set
+publish-npm: ## Publish the CLI of build/release/ to npm
 	@tools/release/publish npm
 
 # The prerequisites of the targets above.

@@ -9,6 +9,7 @@ import { basename, dirname, join, normalize } from 'node:path'
 import type { Problem } from '../lib/config-problem.ts'
 import { runToCompletion } from '../lib/steps.ts'
 import { getNestedList, isRecord } from '../lib/unstructured.ts'
+import type { ExtractOptions } from '../manifests/extract-objects.ts'
 import { comparePaths } from '../manifests/find-files.ts'
 import { isKindReadByMetallb } from '../manifests/kinds.ts'
 import { parseFirstDocument } from '../manifests/parse-documents.ts'
@@ -88,13 +89,29 @@ function parseManifestContents(
     relevantTextPattern: otherObjects?.textPattern,
   }
 
-  return (
-    contents
-      .filter(({ file }) => !patches.has(normalize(file)))
-      // The parser is a generator, so that a daemon can pause it. The CLI has no other work to do in between.
-      .map((content) => runToCompletion(parseManifestFile(content, options)))
+  const manifests = contents.filter(({ file }) => !patches.has(normalize(file)))
+  const parsed = manifests.map((content) => ({ content, result: parseContent(content, options) }))
+  if (!parsed.some(({ result }) => hasUnknownField(result))) return parsed.map(({ result }) => result)
+
+  // Whether an unknown field matters depends on the installed CRDs, which can be in any of the files.
+  const installedCrds = parsed
+    .filter(({ result }) => result.foreign.includes(CRD_TYPE))
+    .flatMap(({ content }) => parseContent(content, { namespace, isRelevantKind: isCrd }).entries)
+    .flatMap(({ object }) => (object?.metadata.name.endsWith('.metallb.io') ? [object] : []))
+
+  return parsed.map(({ content, result }) =>
+    installedCrds.length > 0 && hasUnknownField(result) ? parseContent(content, { ...options, installedCrds }) : result,
   )
 }
+
+/** Parses a file at once. The parser is a generator, so that a daemon can pause it, but the CLI has no other work. */
+function parseContent(content: NamedFileContent, options: ExtractOptions): ManifestFile {
+  return runToCompletion(parseManifestFile(content, options))
+}
+
+const CRD_TYPE = 'apiextensions.k8s.io/v1 CustomResourceDefinition'
+const isCrd = (apiVersion: string, kind: string) => `${apiVersion} ${kind}` === CRD_TYPE
+const hasUnknownField = ({ problems }: ManifestFile) => problems.some(({ code }) => code === 'unknownField')
 
 const KUSTOMIZE_PATCH_FIELDS = ['patches', 'patchesStrategicMerge', 'patchesJson6902']
 

@@ -54,6 +54,8 @@ export type ExtractOptions = Readonly<{
   allowForeignDocuments?: boolean
   /** Matches the text of further documents and objects that are not to be treated as unrelated. */
   relevantTextPattern?: RegExp | undefined
+  /** The CustomResourceDefinitions of the cluster from which the objects were exported (see installed-crds.ts). */
+  installedCrds?: readonly KubeObject[]
 }>
 
 /** Yields the extraction result and path of each Kubernetes object in a parsed document. Never throws. */
@@ -70,7 +72,7 @@ export function* extractObjects(
  */
 function extractItem(
   item: unknown,
-  { namespace, isRelevantKind, allowForeignDocuments = false, relevantTextPattern }: ExtractOptions,
+  { namespace, isRelevantKind, allowForeignDocuments = false, relevantTextPattern, installedCrds }: ExtractOptions,
 ): ExtractionResult {
   // The outer List has been flattened already, so this List is nested in it.
   if (isList(item)) {
@@ -109,7 +111,7 @@ function extractItem(
   if (namespaceProblem) return { problems: [namespaceProblem] }
 
   const ref = toObjectRef(parsed.object)
-  const { problems, ...checked } = validateAgainstCrdSchema(parsed.object, ref, { dropStatus: true })
+  const { problems, ...checked } = validateAgainstCrdSchema(parsed.object, ref, { dropStatus: true, installedCrds })
   const usable = checked.ok ? { object: checked.object } : { object: null, rest: checked.rest }
   const extracted = { key: buildObjectKey(ref.kind, ref.namespace, ref.name), ref, ...usable }
   return { extracted, problems: [...problems, ...checkUnknownCoreFields(item, ref)] }

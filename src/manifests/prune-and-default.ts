@@ -31,7 +31,7 @@ export type StructuralSchema = Readonly<{
 export type FieldPath = readonly (string | number)[]
 
 /** A field that the schema does not define, with the names of the fields that it does define at that level. */
-export type UnknownField = Readonly<{ path: FieldPath; known: readonly string[] }>
+export type UnknownField = Readonly<{ path: FieldPath; value: unknown; known: readonly string[] }>
 
 /**
  * Returns a copy of a value with unknown fields pruned and defaults applied, as the API server would store it. Values
@@ -54,7 +54,7 @@ export function pruneAndDefault(
   for (const key of Object.keys(value)) {
     const field = getFieldSchema(schema, key)
     if (!field) {
-      onUnknown({ path: [...path, key], known: Object.keys(schema.properties ?? {}) })
+      onUnknown({ path: [...path, key], value: value[key], known: Object.keys(schema.properties ?? {}) })
       continue
     }
 

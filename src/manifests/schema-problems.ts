@@ -44,15 +44,20 @@ function formatViolation({ path, value, schema }: SchemaViolation): string {
 
 /**
  * Converts an object's unknown fields into warnings with a suggested fix. `findOtherVersion` returns another API
- * version of the kind that has the field, if any.
+ * version of the kind that has the field, if any. `isInstalled` says whether the cluster's own CRD has it.
  */
 export function toUnknownFieldProblems(
   fields: readonly UnknownField[],
   object: ObjectRef,
   findOtherVersion: (path: FieldPath) => string | undefined,
+  isInstalled: (path: FieldPath) => boolean = () => false,
 ): Problem[] {
   return toLimitedProblems(fields, { severity: 'warning', code: 'unknownField', object }, ({ path, known }) => {
     const name = String(path.at(-1)).slice(0, MAX_FIELD_NAME_CHARS)
+    if (isInstalled(path)) {
+      return `The installed CRD has the field ${name}, but the CRD of metallb-ts would drop it. Remove the field if you can do without it, or use a release of metallb-ts that has it.`
+    }
+
     return `The field ${name} is unknown, so kubectl rejects the object. ${suggestUnknownFieldFix(path, known, findOtherVersion(path))}`
   })
 }

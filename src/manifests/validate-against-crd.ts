@@ -12,6 +12,7 @@ import { isRecord } from '../lib/unstructured.ts'
 import { CRD_SCHEMAS } from './crd-schemas.generated.ts'
 import { CRD_VALIDATORS } from './crd-validators.generated.ts'
 import { type CompiledValidator, findSchemaViolations, type SchemaViolation } from './find-schema-violations.ts'
+import { findInstalledField, isLostByPruning } from './installed-crds.ts'
 import { isMetallbCrdGroup } from './kinds.ts'
 import { withMetadataSchema } from './object-meta-schema.ts'
 import {
@@ -37,19 +38,21 @@ export type SchemaValidationResult =
   | Readonly<{ ok: true; object: KubeObject; problems: Problem[] }>
   | Readonly<{ ok: false; rest: KubeObject; problems: Problem[] }>
 
+type ValidationOptions = Readonly<{ dropStatus?: boolean; installedCrds?: readonly KubeObject[] | undefined }>
 type GroupVersion = Readonly<{ group: string; version: string }>
 
 /**
  * Validates a MetalLB object against its CRD schema and returns a copy with defaults applied and unknown fields pruned.
  * Objects of other API groups are returned unchanged. Problems refer to `ref`. With `dropStatus`, the status is removed
- * before validation, as the API server does on a write.
+ * before validation, as the API server does on a write. With `installedCrds`, an unknown field is not reported if
+ * nothing is lost when our CRDs replace those.
  *
  * For an invalid object, the result has only a stub in `rest`, with the object's identity and any valid nodeSelectors.
  */
 export function validateAgainstCrdSchema(
   object: KubeObject,
   ref: ObjectRef = getUnvalidatedRef(object),
-  { dropStatus = false }: Readonly<{ dropStatus?: boolean }> = {},
+  { dropStatus = false, installedCrds = [] }: ValidationOptions = {},
 ): SchemaValidationResult {
   if (!isMetallbCrdGroup(object.apiVersion)) return { ok: true, object, problems: [] }
 
@@ -63,8 +66,12 @@ export function validateAgainstCrdSchema(
   const pruned = pruneAndDefault(object, schema, { path: [], onUnknown: (field) => unknown.push(field) })
   const copy = dropStatus && isRecord(pruned) ? withoutStatus(pruned) : pruned
 
-  const warnings = toUnknownFieldProblems(unknown, ref, (path) =>
-    findVersionWithField(versions, { group, version }, path),
+  const findInstalled = (path: FieldPath) => findInstalledField(installedCrds, object, path)
+  const warnings = toUnknownFieldProblems(
+    unknown.filter((field) => isLostByPruning(field, findInstalled(field.path))),
+    ref,
+    (path) => findVersionWithField(versions, { group, version }, path),
+    (path) => findInstalled(path) !== undefined,
   )
 
   const violations = findSchemaViolations(copy, schema, getValidator(`${group}/${version}/${object.kind}`))
