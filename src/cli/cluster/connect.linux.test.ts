@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import { once } from 'node:events'
-import { copyFileSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { copyFileSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { createServer as createHttpServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
 import { createServer } from 'node:https'
 import { tmpdir } from 'node:os'
@@ -39,7 +39,7 @@ type Setup = Readonly<{
 const GET: KubeRequest = { method: 'GET', path: '/api/v1/nodes' }
 const directory = mkdtempSync(join(tmpdir(), 'cli-connect-'))
 after(() => rmSync(directory, { recursive: true }))
-const { certFile, keyFile } = await generateCertificates(directory, ['127.0.0.1', '192.0.2.2', '2001:db8::2'])
+const { caFile, certFile, keyFile } = await generateCertificates(directory, ['127.0.0.1', '192.0.2.2', '2001:db8::2'])
 const SERVER_TLS = { cert: readFileSync(certFile), key: readFileSync(keyFile) }
 
 async function listen(t: TestContext, server: Server): Promise<number> {
@@ -68,16 +68,22 @@ async function setUp(t: TestContext, { respond = (response) => response.end('{}'
   const content = {
     'current-context': 'x',
     contexts: [{ name: 'x', context: { cluster: 'x', user: 'x' } }],
-    clusters: [{ name: 'x', cluster: { server: url, 'certificate-authority': certFile, ...setup.cluster } }],
+    clusters: [{ name: 'x', cluster: { server: url, 'certificate-authority': caFile, ...setup.cluster } }],
     users: setup.user ? [{ name: 'x', user: setup.user }] : [],
   }
   writeFileSync(kubeconfig, JSON.stringify(content))
-  const cluster = connect({ kubeconfig, ...setup.options }, setup.env ?? {})
+  const cluster = connect({ kubeconfig, ...setup.options }, { HOME: directory, ...setup.env })
   t.after(() => cluster.api.close())
   return { cluster, api: cluster.api, requests, port, kubeconfig }
 }
 
-const buildPluginUser = (script: string) => ({ exec: { command: process.execPath, args: ['-e', script] } })
+const PLUGIN_SETTINGS = { apiVersion: 'client.authentication.k8s.io/v1', interactiveMode: 'Never' }
+
+/** Returns a user whose credential plugin runs `script`, which can call `print` with the status of an ExecCredential. */
+function buildPluginUser(script: string) {
+  const print = `const print = (status) => console.log('%j', { ...JSON.parse(process.env.KUBERNETES_EXEC_INFO), status })`
+  return { exec: { ...PLUGIN_SETTINGS, command: process.execPath, args: ['-e', `${print}; ${script}`] } }
+}
 
 test('the client trusts the CA without a user, decompresses responses and reuses its connection', async (t) => {
   const { api, requests } = await setUp(t, {
@@ -143,7 +149,7 @@ test('the client sends no credentials to an http:// server', async (t) => {
 
 test('the client runs an exec credential plugin once for concurrent requests, with KUBERNETES_EXEC_INFO', async (t) => {
   const token = 'JSON.parse(process.env.KUBERNETES_EXEC_INFO).kind + process.pid'
-  const { api, requests } = await setUp(t, { user: buildPluginUser(`console.log('%j', {status: {token: ${token}}})`) })
+  const { api, requests } = await setUp(t, { user: buildPluginUser(`print({token: ${token}})`) })
   await Promise.all([api.request(GET), api.request(GET)])
   assert.match(requests[0]?.headers.authorization ?? '', /^Bearer ExecCredential\d+$/)
   assert.equal(requests[1]?.headers.authorization, requests[0]?.headers.authorization)
@@ -152,12 +158,67 @@ test('the client runs an exec credential plugin once for concurrent requests, wi
 test('the client runs an exec credential plugin again after it has failed', async (t) => {
   const marker = JSON.stringify(join(directory, 'has-failed'))
   const failOnce = `if (!fs.existsSync(${marker})) { fs.writeFileSync(${marker}, ''); process.exit(1) }`
-  const user = buildPluginUser(`${failOnce}; console.log('%j', {status: {token: 'second'}})`)
+  const user = buildPluginUser(`${failOnce}; print({token: 'second'})`)
   const { api, requests } = await setUp(t, { user })
   const list = { api, resource: NODES, query: {}, slicer: new TimeSlicer(), signal: t.signal, transform: () => null }
   await assert.rejects(listAllObjects(list), { message: /^cannot get credentials .* exited with status 1$/ })
   await api.request(GET)
   assert.equal(requests[0]?.headers.authorization, 'Bearer second')
+})
+
+/** Returns a user whose plugin prints the number of its run as a token without an expiry. `onRerun` precedes that. */
+function buildCountingUser(onRerun = '') {
+  const file = JSON.stringify(join(mkdtempSync(join(directory, 'runs-')), 'runs'))
+  return buildPluginUser(`
+    fs.appendFileSync(${file}, 'x')
+    const runs = fs.statSync(${file}).size
+    if (runs > 1) { ${onRerun} }
+    print({ token: String(runs) })`)
+}
+
+/** Rejects the first token, and echoes any other. */
+function rejectFirstToken(response: ServerResponse, { headers }: IncomingMessage): void {
+  response.writeHead(headers.authorization === 'Bearer 1' ? 401 : 200).end(JSON.stringify(headers.authorization))
+}
+
+test('the client runs an exec credential plugin once more after status 401, for all concurrent requests', async (t) => {
+  const { api } = await setUp(t, { user: buildCountingUser(), respond: rejectFirstToken })
+
+  const concurrent = await Promise.all([api.request(GET), api.request(GET), api.request(GET)])
+  const later = await api.request(GET)
+
+  assert.deepEqual([...concurrent, later], Array(4).fill('Bearer 2'))
+})
+
+test('the client repeats a request only once if the server rejects every token of a plugin', async (t) => {
+  const { api, requests } = await setUp(t, { user: buildCountingUser(), ...respondWithStatus(401) })
+
+  await assert.rejects(api.request(GET), (error) => hasKubeErrorCode(error, 'unauthorized'))
+
+  assert.equal(requests.length, 2)
+})
+
+test('the client reports the failure of a plugin that runs after status 401', async (t) => {
+  const { api } = await setUp(t, { user: buildCountingUser('process.exit(3)'), respond: rejectFirstToken })
+  await assert.rejects(api.request(GET), /exited with status 3$/)
+})
+
+test('the timeout of a request excludes the login after status 401', async (t) => {
+  const user = buildCountingUser('Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 2200)')
+  const { api } = await setUp(t, { user, respond: rejectFirstToken, options: { requestTimeout: 2000 } })
+
+  assert.equal(await api.request(GET), 'Bearer 2')
+})
+
+test('the client does not start a plugin that kuberc forbids', async (t) => {
+  const [marker, KUBERC] = [join(directory, 'has-run'), join(directory, 'kuberc')]
+  writeFileSync(KUBERC, '{apiVersion: kubectl.config.k8s.io/v1, kind: Preference, credentialPluginPolicy: DenyAll}')
+  const user = buildPluginUser(`fs.writeFileSync(${JSON.stringify(marker)}, '')`)
+  const { api } = await setUp(t, { user, env: { KUBERC } })
+
+  await assert.rejects(api.request(GET), /plugin .* is not allowed: credentialPluginPolicy in .*kuberc is DenyAll$/)
+
+  assert.equal(existsSync(marker), false)
 })
 
 /** Issues a client certificate, which the server can tell from others by its `address`. */
@@ -179,7 +240,7 @@ const RENEWALS = [
     user: buildPluginUser(`
       const read = (name) => fs.readFileSync(path.join(${JSON.stringify(directory)}, name), 'utf8')
       const status = { clientCertificateData: read('client.crt'), clientKeyData: read('client.key') }
-      console.log('%j', { status: { ...status, expirationTimestamp: '2020-01-01T00:00:00Z' } })`),
+      print({ ...status, expirationTimestamp: '2020-01-01T00:00:00Z' })`),
   },
 ]
 for (const { name, user } of RENEWALS) {
@@ -195,6 +256,21 @@ for (const { name, user } of RENEWALS) {
     }
   })
 }
+
+test("the client presents a plugin's new certificate after status 401", async (t) => {
+  const [first, second] = [await issueClientCertificate('192.0.2.21'), await issueClientCertificate('192.0.2.22')]
+  const marker = JSON.stringify(join(directory, 'has-issued'))
+  const user = buildPluginUser(`
+    const { certFile, keyFile } = fs.existsSync(${marker}) ? ${JSON.stringify(second)} : ${JSON.stringify(first)}
+    fs.writeFileSync(${marker}, '')
+    print({ clientCertificateData: fs.readFileSync(certFile, 'utf8'), clientKeyData: fs.readFileSync(keyFile, 'utf8') })`)
+  const { api, requests } = await setUp(t, {
+    user,
+    respond: (response, request) => echoClientAddress(response.writeHead(requests.length === 1 ? 401 : 200), request),
+  })
+
+  assert.equal(await api.request(GET), '192.0.2.22')
+})
 
 function buildOidcUser(expiresInSeconds: number) {
   const claims = Buffer.from(JSON.stringify({ exp: Date.now() / 1000 + expiresInSeconds })).toString('base64url')
@@ -452,7 +528,7 @@ const ERRORS: readonly Readonly<{ name: string; setup: Setup; request?: KubeRequ
   },
   {
     name: 'a missing credential plugin',
-    setup: { user: { exec: { command: '/no-such-plugin', installHint: 'Ask IT.' } } },
+    setup: { user: { exec: { ...PLUGIN_SETTINGS, command: '/no-such-plugin', installHint: 'Ask IT.' } } },
     expected: /exec credential plugin "\/no-such-plugin" was not found\. Ask IT\.$/,
   },
   {

@@ -24,12 +24,12 @@ for (const [name, text] of Object.entries(FILES)) writeFileSync(join(directory, 
 const listFiles = (...names: readonly string[]) => names.map((name) => join(directory, name)).join(delimiter)
 
 test('resolveContext merges KUBECONFIG: the first file wins, and missing and empty files are skipped', () => {
-  assert.deepEqual(resolveContext({}, { KUBECONFIG: listFiles('missing', 'empty', 'first', 'second', 'first') }), {
-    name: 'prod',
-    namespace: 'shop',
-    cluster: { server: 'https://first', 'certificate-authority': join(directory, 'ca.crt') },
-    user: { exec: { command: join(directory, 'login') } },
-  })
+  const KUBECONFIG = listFiles('missing', 'empty', 'first', 'second', 'first')
+
+  const { name, namespace, server, ca, user } = resolveContext({}, { KUBECONFIG })
+
+  assert.deepEqual([name, namespace, server.host], ['prod', 'shop', 'first'])
+  assert.deepEqual([ca, user.exec.command], [{ file: join(directory, 'ca.crt') }, join(directory, 'login')])
 })
 
 const ERRORS = [

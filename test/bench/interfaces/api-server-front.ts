@@ -47,8 +47,8 @@ const ADDRESS = '127.0.0.1'
 /** Starts the proxy. It does not keep the process alive. */
 export async function startApiServerFront(upstream: ApiServer): Promise<ApiServerFront> {
   const directory = createScratchDirectory('front')
-  const { certFile, keyFile } = await generateCertificates(directory, [ADDRESS])
-  const agent = new Agent({ ca: readFileSync(upstream.caFile), keepAlive: true })
+  const { caFile, certFile, keyFile } = await generateCertificates(directory, [ADDRESS])
+  const agent = new Agent({ ca: readFileSync(upstream.caFile), allowPartialTrustChain: true, keepAlive: true })
   let objectsByKind: ReadonlyMap<string, readonly ShapeObject[]> = new Map()
 
   const tls = { cert: readFileSync(certFile), key: readFileSync(keyFile), allowHTTP1: true }
@@ -62,7 +62,7 @@ export async function startApiServerFront(upstream: ApiServer): Promise<ApiServe
 
   const kubeconfig = join(directory, 'kubeconfig')
   const url = `https://${ADDRESS}:${Number(getNestedField(server.address(), 'port'))}`
-  writeKubeconfig(kubeconfig, { url, caFile: certFile, user: { ...createAdminUser(), token: upstream.adminToken } })
+  writeKubeconfig(kubeconfig, { url, caFile, user: { ...createAdminUser(), token: upstream.adminToken } })
 
   return {
     kubeconfig,

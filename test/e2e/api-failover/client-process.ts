@@ -101,7 +101,7 @@ function startTraffic(send: Sender, { path, watchPath }: ClientCommand): () => P
 
 if (import.meta.main) {
   const [caFile = '', token = ''] = process.argv.slice(2)
-  const secureContext = createSecureContext({ ca: readFileSync(caFile) })
+  const secureContext = createSecureContext({ ca: readFileSync(caFile), allowPartialTrustChain: true })
   const headers = { Authorization: `Bearer ${token}` }
   let stop: (() => Promise<void>) | undefined
   process.on('message', (command: ClientCommand | 'stop') => {

@@ -85,7 +85,7 @@ export class ControlPlaneNode {
     this.name = host.name
     this.addresses = { IPv4: host.config.address, IPv6: toIpv6(host.config.address) }
     this.#files = files
-    const ca = readFileSync(files.certificates.certFile)
+    const ca = readFileSync(files.certificates.caFile)
     this.api = new ApiClient({ url: `https://${host.config.address}:${API_PORT}`, ca, token: files.admin.token })
   }
 
@@ -138,7 +138,7 @@ export class ControlPlaneNode {
     this.#proxySettings = `${mode} ${url}`
     const { components, certificates, admin } = this.#files
     const kubeconfig = this.resolveFile('kubeconfig')
-    writeKubeconfig(kubeconfig, { url, caFile: certificates.certFile, user: admin })
+    writeKubeconfig(kubeconfig, { url, caFile: certificates.caFile, user: admin })
     const settings = { components, kubeconfig, node: this.name, mode, clusterCidr: '10.244.0.0/16' }
     this.start('kube-proxy', buildKubeProxyCommand(settings))
   }
@@ -215,7 +215,7 @@ export class ControlPlaneCluster {
 
   constructor(hosts: readonly NetnsHost[], files: SharedFiles) {
     this.nodes = hosts.map((host) => new ControlPlaneNode(host, files))
-    this.caFile = files.certificates.certFile
+    this.caFile = files.certificates.caFile
     this.serviceAccountKeyFile = files.certificates.serviceAccountKeyFile
     this.token = files.admin.token
     this.#files = files

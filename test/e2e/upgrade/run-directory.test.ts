@@ -39,7 +39,7 @@ const RELEASED_LAUNCHER = getReleasedPath('dist/metallb')
 createVethPairWithoutIpv6('eth0', 'client')
 runIp('address', 'add', `${NODE_IP}/24`, 'dev', 'eth0')
 const tap = new EthernetTap('client')
-const server = await startApiServer()
+const server = await startApiServer({ hasSelfSignedCa: true })
 const keyDirectory = createScratchDirectory('key')
 writeFileSync(join(keyDirectory, 'secretkey'), 'a-secret-of-22-letters')
 

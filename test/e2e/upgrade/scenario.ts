@@ -11,6 +11,7 @@ import type { Manifest } from '../../framework/apiserver/api-client.ts'
 import { runKubectl } from '../../framework/apiserver/kubectl.ts'
 import { getNestedField } from '../../framework/apiserver/nested-field.ts'
 import { buildService } from '../../framework/apiserver/object-builders.ts'
+import type { E2eCluster } from '../../framework/cluster/e2e-cluster.ts'
 import { METALLB_NAMESPACE_ARGS, waitForLoadBalancerIp } from '../../framework/cluster/e2e-fixture.ts'
 import {
   type ConnectionForwardingFixture,
@@ -43,14 +44,15 @@ export type UpgradeFixture = ConnectionForwardingFixture &
 
 /** Creates a cluster in which the released version runs, and has stored each of its formats. */
 export async function createUpgradeFixture(installer: Installer): Promise<UpgradeFixture> {
-  const fixture = await createConnectionForwardingFixture(async (cluster) => {
+  const install = async (cluster: E2eCluster) => {
     for (const name of IMAGE_NAMES) {
       await Promise.all(cluster.nodes.map((node) => node.loadImage(getReleasedPath(`build/image/${name}.tar`))))
     }
 
     await installer.installReleased(cluster)
     await waitForRollout(cluster, installer)
-  })
+  }
+  const fixture = await createConnectionForwardingFixture(install, { hasSelfSignedCa: true })
 
   return { ...fixture, ...(await storeEachFormat(fixture)), installer }
 }

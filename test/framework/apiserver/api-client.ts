@@ -44,7 +44,13 @@ export class ApiClient {
   constructor({ url, ca, token }: { url: string; ca: Buffer; token: string }) {
     this.#url = url
     this.#token = token
-    this.#agent = new Agent({ ca, keepAlive: true, maxSockets: MAX_CONNECTIONS, timeout: IDLE_TIMEOUT_MS })
+    this.#agent = new Agent({
+      ca,
+      allowPartialTrustChain: true,
+      keepAlive: true,
+      maxSockets: MAX_CONNECTIONS,
+      timeout: IDLE_TIMEOUT_MS,
+    })
   }
 
   /**

@@ -15,6 +15,7 @@ import { ManagedChildProcess } from './child-process.ts'
 import {
   ADMIN_USER,
   type ApiServerUser,
+  type CaOptions,
   type CertificateFiles,
   createAdminUser,
   createServiceAccountUser,
@@ -43,7 +44,8 @@ export type ApiServerOptions = Readonly<{
   audit?: boolean
   /** Command prefix for etcd and kube-apiserver, such as `ip netns exec …`. */
   wrapperCommand?: readonly string[]
-}>
+}> &
+  CaOptions
 
 /** Allows for a busy machine, or for an emulator. Startup takes 3 s on an idle machine. */
 const READY_TIMEOUT_MS = process.env['METALLB_EMULATED'] ? 400_000 : 60_000
@@ -70,7 +72,7 @@ export async function startApiServer(options: ApiServerOptions = {}): Promise<Ap
     createAdminUser(),
     ...(options.users ?? [createServiceAccountUser('controller'), createServiceAccountUser('speaker')]),
   ]
-  const certificates = await generateCertificates(directory, [...new Set([address, '127.0.0.1', '10.96.0.1'])])
+  const certificates = await generateCertificates(directory, [...new Set([address, '127.0.0.1', '10.96.0.1'])], options)
   const files = { tokens: join(directory, 'tokens.csv'), audit: join(directory, 'audit.log') }
   writeFileSync(files.tokens, renderTokenFile(users), { mode: 0o600 })
 
@@ -93,8 +95,7 @@ export async function startApiServer(options: ApiServerOptions = {}): Promise<Ap
     etcdUrl,
     users,
     auditFile: files.audit,
-    caFile: certificates.certFile,
-    serviceAccountKeyFile: certificates.serviceAccountKeyFile,
+    certificates,
     etcd: [...wrapperCommand, join(components, 'etcd'), ...formatFlags(buildEtcdFlags(directory, etcdUrl))],
     command: [...wrapperCommand, 'env', GOGC_ENV, join(components, 'kube-apiserver'), ...formatFlags(flags)],
     kubectl: join(components, 'kubectl'),
@@ -114,8 +115,7 @@ type ApiServerConfig = Readonly<{
   url: string
   etcdUrl: string
   users: readonly ApiServerUser[]
-  caFile: string
-  serviceAccountKeyFile: string
+  certificates: CertificateFiles
   auditFile: string
   etcd: readonly string[]
   command: readonly string[]
@@ -125,7 +125,7 @@ type ApiServerConfig = Readonly<{
 export class ApiServer {
   readonly url: string
   readonly directory: string
-  /** Path of the self-signed serving certificate, which clients use as their CA. */
+  /** Path of the cluster's CA. It is an intermediate, so Node's clients need `allowPartialTrustChain`. */
   readonly caFile: string
   readonly adminToken: string
   /** Path of the administrator's kubeconfig. */
@@ -145,10 +145,10 @@ export class ApiServer {
     this.#config = config
     this.url = config.url
     this.directory = config.directory
-    this.caFile = config.caFile
+    this.caFile = config.certificates.caFile
     this.kubectl = config.kubectl
     this.etcdUrl = config.etcdUrl
-    this.serviceAccountKeyFile = config.serviceAccountKeyFile
+    this.serviceAccountKeyFile = config.certificates.serviceAccountKeyFile
     this.adminToken = this.#getUser(ADMIN_USER).token
     this.kubeconfig = this.#writeUserKubeconfig(ADMIN_USER)
     this.client = this.createClient(ADMIN_USER)
@@ -157,6 +157,12 @@ export class ApiServer {
   /** Process ID of kube-apiserver. */
   get pid(): number {
     return this.#server?.pid ?? 0
+  }
+
+  /** Returns the serving certificate and its key, for a test's own server. They are also valid for 127.0.0.1. */
+  readServingKeyPair(): Readonly<{ cert: Buffer; key: Buffer }> {
+    const { certFile, keyFile } = this.#config.certificates
+    return { cert: readFileSync(certFile), key: readFileSync(keyFile) }
   }
 
   /** Writes a kubeconfig for a service account and returns its path. Throws if the account is not in `users`. */

@@ -31,27 +31,61 @@ export function renderTokenFile(users: readonly ApiServerUser[]): string {
   return users.map(({ name, groups, token }) => `${token},${name},${name},"${groups.join(',')}"\n`).join('')
 }
 
-export type CertificateFiles = Readonly<{ certFile: string; keyFile: string; serviceAccountKeyFile: string }>
+export type CertificateFiles = Readonly<{
+  /** The CA that has signed `certFile`. Clients get only this file. */
+  caFile: string
+  certFile: string
+  keyFile: string
+  serviceAccountKeyFile: string
+}>
+
+export type CaOptions = Readonly<{
+  /** Makes the cluster's CA a root. By default it is an intermediate, which version 0.1.0 cannot use. */
+  hasSelfSignedCa?: boolean
+}>
+
+/** Writes NAME.crt and NAME.key into `directory`. `issuer` is the NAME of an earlier certificate, if there is one. */
+export async function issueTestCertificate(
+  directory: string,
+  name: string,
+  settings: Readonly<{ commonName?: string; issuer?: string | undefined; extensions: readonly string[] }>,
+): Promise<Readonly<{ certFile: string; keyFile: string }>> {
+  const { commonName = name, issuer, extensions } = settings
+  const certFile = join(directory, `${name}.crt`)
+  const keyFile = join(directory, `${name}.key`)
+
+  const key = ['-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:P-256', '-nodes', '-keyout', keyFile]
+  const content = ['-subj', `/CN=${commonName}`, '-days', '30', ...extensions.flatMap((text) => ['-addext', text])]
+  const signer = issuer ? ['-CA', join(directory, `${issuer}.crt`), '-CAkey', join(directory, `${issuer}.key`)] : []
+
+  await run(['openssl', 'req', '-x509', ...key, ...content, ...signer, '-out', certFile])
+  return { certFile, keyFile }
+}
 
 /**
- * Generates the API server's self-signed certificate, which clients also use as their CA, and the service account
- * signing key.
+ * Generates a company's root CA, the cluster's CA, the API server's certificate and the service account signing key.
+ * Their names in `directory` are `root`, `ca`, `server` and `service-account`.
  */
-export async function generateCertificates(directory: string, addresses: readonly string[]): Promise<CertificateFiles> {
-  const certFile = join(directory, 'server.crt')
-  const keyFile = join(directory, 'server.key')
-  const serviceAccountKeyFile = join(directory, 'service-account.key')
+export async function generateCertificates(
+  directory: string,
+  addresses: readonly string[],
+  { hasSelfSignedCa = false }: CaOptions = {},
+): Promise<CertificateFiles> {
+  const caExtensions = ['keyUsage=keyCertSign']
+  const issuer = hasSelfSignedCa ? undefined : 'root'
+  if (issuer) await issueTestCertificate(directory, issuer, { extensions: caExtensions })
+  const ca = await issueTestCertificate(directory, 'ca', { issuer, extensions: caExtensions })
 
   const names = ['kubernetes', 'kubernetes.default', 'kubernetes.default.svc', 'localhost'].map((name) => `DNS:${name}`)
   const altNames = [...names, ...addresses.map((address) => `IP:${address}`)].join(',')
-  const curve = ['-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:P-256', '-nodes']
-  const subject = ['-subj', '/CN=kube-apiserver', '-days', '30', '-addext', `subjectAltName=${altNames}`]
+  const extensions = ['basicConstraints=CA:FALSE', `subjectAltName=${altNames}`]
+  const serviceAccountKeyFile = join(directory, 'service-account.key')
 
-  await Promise.all([
-    run(['openssl', 'req', '-x509', ...curve, ...subject, '-keyout', keyFile, '-out', certFile]),
+  const [server] = await Promise.all([
+    issueTestCertificate(directory, 'server', { commonName: 'kube-apiserver', issuer: 'ca', extensions }),
     run(['openssl', 'ecparam', '-name', 'prime256v1', '-genkey', '-noout', '-out', serviceAccountKeyFile]),
   ])
-  return { certFile, keyFile, serviceAccountKeyFile }
+  return { ...server, caFile: ca.certFile, serviceAccountKeyFile }
 }
 
 /**

@@ -1,12 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Fault-injecting proxy in front of the API server. It can return errors, stall, and close connections, even in the
- * middle of a line. Clients use plain HTTP and send their usual bearer token.
+ * middle of a line. It has the API server's certificate, so clients keep their CA and their token.
  */
 import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
-import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
-import { Agent, request } from 'node:https'
+import type { IncomingMessage, ServerResponse } from 'node:http'
+import { Agent, createServer, request, type Server } from 'node:https'
+import type { ApiServer } from './api-server.ts'
 
 type InjectedError = Readonly<{ status: number; headers: Readonly<Record<string, string>> }>
 
@@ -24,8 +25,8 @@ export class FlakyProxy {
   #maxResponseBytes = Number.POSITIVE_INFINITY
 
   /** Starts a proxy on a loopback port that forwards to the API server `target`. */
-  static async start(target: Readonly<{ url: string; caFile: string }>): Promise<FlakyProxy> {
-    const server = createServer().listen(0, '127.0.0.1')
+  static async start(target: ApiServer): Promise<FlakyProxy> {
+    const server = createServer(target.readServingKeyPair()).listen(0, '127.0.0.1')
     await once(server, 'listening')
     return new FlakyProxy(target, server)
   }
@@ -33,10 +34,10 @@ export class FlakyProxy {
   constructor({ url, caFile }: Readonly<{ url: string; caFile: string }>, server: Server) {
     const address = server.address()
     const port = typeof address === 'object' ? address?.port : 0
-    this.url = `http://127.0.0.1:${port}`
+    this.url = `https://127.0.0.1:${port}`
 
     this.#target = new URL(url)
-    this.#agent = new Agent({ ca: readFileSync(caFile), keepAlive: true })
+    this.#agent = new Agent({ ca: readFileSync(caFile), allowPartialTrustChain: true, keepAlive: true })
     this.#server = server.on('request', (incoming, response) => this.#serve(incoming, response))
   }
 

@@ -7,7 +7,7 @@ import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { type ApiServer, startApiServer } from '../apiserver/api-server.ts'
 import { ManagedChildProcess } from '../apiserver/child-process.ts'
-import { type ApiServerUser, generateToken, writeKubeconfig } from '../apiserver/credentials.ts'
+import { type ApiServerUser, type CaOptions, generateToken, writeKubeconfig } from '../apiserver/credentials.ts'
 import { ensureKubernetesBinaries } from '../apiserver/kubernetes-binaries.ts'
 
 export type ControlPlane = Readonly<{
@@ -36,8 +36,9 @@ export async function startControlPlane(
   directory: string,
   address: string,
   nodes: readonly string[],
-  { hasDefaultTimers, nodeGracePeriodSeconds = NODE_GRACE_PERIOD_SECONDS }: NodeTimerOptions,
+  options: NodeTimerOptions & CaOptions,
 ): Promise<ControlPlane> {
+  const { hasDefaultTimers, nodeGracePeriodSeconds = NODE_GRACE_PERIOD_SECONDS, hasSelfSignedCa = false } = options
   const components = await ensureKubernetesBinaries('node')
   const workDirectory = join(directory, 'control-plane')
   mkdirSync(workDirectory)
@@ -47,7 +48,14 @@ export async function startControlPlane(
     createUser(KUBE_PROXY_USER),
     ...nodes.map((name) => createUser(formatNodeUserName(name), 'system:nodes')),
   ]
-  const server = await startApiServer({ directory: workDirectory, address, users, audit: false, flags: API_FLAGS })
+  const server = await startApiServer({
+    directory: workDirectory,
+    address,
+    users,
+    audit: false,
+    flags: API_FLAGS,
+    hasSelfSignedCa,
+  })
 
   const createKubeconfig = (name: string) => {
     const found = users.find((candidate) => candidate.name === name)

@@ -6,6 +6,7 @@
 import { mkdirSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import type { ApiServer } from '../apiserver/api-server.ts'
+import type { CaOptions } from '../apiserver/credentials.ts'
 import { getNestedField } from '../apiserver/nested-field.ts'
 import { type ObjectsByName, waitForObjects } from '../apiserver/wait-for-objects.ts'
 import { buildNetwork } from '../netns/bridge-network.ts'
@@ -53,7 +54,7 @@ const READY_TIMEOUT_MS = 90_000
 export async function buildE2eCluster(
   directory: string,
   log: (line: string) => void,
-  options: E2eImageOptions & NodeTimerOptions = {},
+  options: E2eImageOptions & NodeTimerOptions & CaOptions = {},
 ): Promise<E2eCluster> {
   const { kind = '', archives: extraArchives = [], pullsImages = false, isDualStack = false } = options
   const numbers = options.hasSpareNode ? [...NODE_NUMBERS, SPARE_NODE_NUMBER] : NODE_NUMBERS

@@ -8,6 +8,7 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { join } from 'node:path'
 import { CHART_DIRECTORY, ensureHelmBinary } from '../../../tools/generate/render-chart.ts'
+import type { CaOptions } from '../apiserver/credentials.ts'
 import { runKubectl } from '../apiserver/kubectl.ts'
 import { buildE2eCluster, type E2eCluster } from '../cluster/e2e-cluster.ts'
 import {
@@ -103,10 +104,16 @@ async function installChart(fixture: E2eCluster): Promise<void> {
  * Creates an e2e cluster and runs `install`, which by default installs the chart with connection forwarding enabled. It
  * must be called inside a sandbox.
  */
-export async function createConnectionForwardingFixture(install = installChart): Promise<ConnectionForwardingFixture> {
+export async function createConnectionForwardingFixture(
+  install = installChart,
+  caOptions: CaOptions = {},
+): Promise<ConnectionForwardingFixture> {
   const directory = getSandboxDirectory()
   assert(directory, 'this file must run in a sandbox')
-  const fixture = await buildE2eCluster(directory, () => {}, { archives: [await buildEchoImage(directory)] })
+  const fixture = await buildE2eCluster(directory, () => {}, {
+    ...caOptions,
+    archives: [await buildEchoImage(directory)],
+  })
   await disableChecksumOffload()
   await fixture.client.run(['sh', '-c', 'echo 1 >/proc/sys/net/ipv4/fib_multipath_hash_policy'])
   const router = await startClientRouter(

@@ -6,7 +6,6 @@
 import { once } from 'node:events'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { createServer, type Server } from 'node:https'
-import { join } from 'node:path'
 import type { Cluster, ConnectionOptions } from '../../../../src/cli/cluster/cluster.ts'
 import { connect } from '../../../../src/cli/cluster/connect.ts'
 import { describeError } from '../../../../src/cli/cluster/describe-error.ts'
@@ -159,9 +158,8 @@ export class CliFixture {
   }
 
   async #createNodeAndPod(): Promise<void> {
-    const { client, caFile, directory } = this.server
-    const tls = { cert: readFileSync(caFile), key: readFileSync(join(directory, 'server.key')) }
-    this.#kubelet = createServer(tls, (_request, response) =>
+    const { client } = this.server
+    this.#kubelet = createServer(this.server.readServingKeyPair(), (_request, response) =>
       response.end(this.controller?.lines.map((line) => JSON.stringify(line)).join('\n')),
     )
     await once(this.#kubelet.listen(0, '127.0.0.1'), 'listening')

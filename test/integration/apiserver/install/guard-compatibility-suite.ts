@@ -105,9 +105,9 @@ const DENIED: readonly Attempt[] = [
 ]
 
 /** Starts and registers a webhook that sets the label `owner` and a changing annotation, also on subresources. */
-async function startStampingWebhook({ caFile, directory, client }: ApiServer): Promise<Server> {
-  const tls = { cert: readFileSync(caFile), key: readFileSync(join(directory, 'server.key')) }
-  const webhook = createServer(tls, (incoming, outgoing) => {
+async function startStampingWebhook(server: ApiServer): Promise<Server> {
+  const { client, caFile } = server
+  const webhook = createServer(server.readServingKeyPair(), (incoming, outgoing) => {
     void json(incoming).then((review) =>
       outgoing.setHeader('Content-Type', 'application/json').end(stampObject(review)),
     )
@@ -121,7 +121,7 @@ async function startStampingWebhook({ caFile, directory, client }: ApiServer): P
     webhooks: [
       {
         name: 'stamp.example.org',
-        clientConfig: { url, caBundle: tls.cert.toString('base64') },
+        clientConfig: { url, caBundle: readFileSync(caFile, 'base64') },
         rules: [
           {
             apiGroups: ['', 'metallb.io', 'ipam.metallb.io'],

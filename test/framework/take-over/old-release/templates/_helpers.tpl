@@ -145,23 +145,29 @@ with its status, which the Pod owns. Takes the container's name, the field manag
       valueFrom: {fieldRef: {fieldPath: metadata.name}}
     - name: POD_UID
       valueFrom: {fieldRef: {fieldPath: metadata.uid}}
-    - {name: NODE_EXTRA_CA_CERTS, value: /var/run/secrets/kubernetes.io/serviceaccount/ca.crt}
   command:
     - /usr/lib/metallb/node
     - --input-type=module
     - --eval
     - |
+      import { once } from 'node:events'
       import { readFileSync } from 'node:fs'
+      import { Agent, request } from 'node:https'
+      import { json } from 'node:stream/consumers'
       import { setTimeout } from 'node:timers/promises'
       process.on('SIGTERM', () => process.exit())
       const { NODE: node, POD, POD_UID, KUBERNETES_SERVICE_HOST: host } = process.env
       const authorization = `Bearer ${readFileSync('/var/run/secrets/kubernetes.io/serviceaccount/token')}`
+      const ca = readFileSync('/var/run/secrets/kubernetes.io/serviceaccount/ca.crt')
+      const agent = new Agent({ ca, allowPartialTrustChain: true, keepAlive: true })
       const ownerReferences = [{ apiVersion: 'v1', kind: 'Pod', name: POD, uid: POD_UID }]
       const METALLB = 'apis/metallb.io/v1beta1/namespaces/metallb-system'
       const FRR_CONFIGURATIONS = 'apis/frrk8s.metallb.io/v1beta1/namespaces/metallb-system/frrconfigurations'
       const send = async (method, path, object) => {
         const headers = { authorization, 'content-type': `application/${method === 'PATCH' ? 'apply-patch+yaml' : 'json'}` }
-        return await (await fetch(`https://${host}/${path}`, { method, headers, body: JSON.stringify(object) })).json()
+        const sent = request(`https://${host}/${path}`, { method, headers, agent }).on('error', () => {})
+        const [response] = await once(sent.end(JSON.stringify(object)), 'response')
+        return await json(response)
       }
       const apply = async (plural, kind, name, status) => {
         const object = { apiVersion: 'metallb.io/v1beta1', kind, metadata: { name, ownerReferences }, status }
