@@ -4,9 +4,10 @@ import { Agent as HttpAgent } from 'node:http'
 import { Agent as HttpsAgent } from 'node:https'
 import { connect } from 'node:net'
 import { urlToHttpOptions } from 'node:url'
-import type { KubeApi } from './api.ts'
+import { type KubeApi, KubeError } from './api.ts'
 import type { KubeConfig } from './config.ts'
 import { ReloadingCredentials } from './credentials.ts'
+import { parseErrorResponse } from './errors.ts'
 import { type CredentialSource, KubeTransport, type TransportOptions } from './transport.ts'
 
 /**
@@ -26,8 +27,26 @@ export function createKubeClient(
   config: KubeConfig,
   options: Pick<TransportOptions, 'userAgent' | 'maxResponseBytes'>,
 ): KubeApi {
-  const credentials = createCredentialSource(config)
-  return new KubeTransport({ ...options, server: config.server, credentials, connectTimeoutMs: CONNECT_TIMEOUT_MS })
+  const { server, hasUnsentCredentials } = config
+  return new KubeTransport({
+    ...options,
+    server,
+    credentials: createCredentialSource(config),
+    connectTimeoutMs: CONNECT_TIMEOUT_MS,
+    parseError: hasUnsentCredentials ? parseErrorWithoutTls : parseErrorResponse,
+  })
+}
+
+/** Explains a rejection by a server without TLS, which has not received the kubeconfig's credentials. */
+function parseErrorWithoutTls(...args: Parameters<typeof parseErrorResponse>): KubeError {
+  const error = parseErrorResponse(...args)
+  if (error.kind.code !== 'unauthorized' && error.kind.code !== 'forbidden') return error
+
+  return new KubeError(
+    error.kind,
+    `${error.reason}; the kubeconfig's credentials are sent only to an https:// server`,
+    error.request,
+  )
 }
 
 /**

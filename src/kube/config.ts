@@ -5,9 +5,8 @@
  */
 
 import { readFileSync } from 'node:fs'
-import { join, resolve } from 'node:path'
+import { join } from 'node:path'
 import { getErrorCode, getErrorMessage, OperationalError } from '../lib/errors.ts'
-import type { UnstructuredObject } from '../lib/unstructured.ts'
 import { formatHostPort } from '../net/ip.ts'
 
 /**
@@ -31,14 +30,14 @@ export type KubeConfig = Readonly<{
   token: DataOrFile | null
   /** Client certificate and key in PEM. */
   certificate: Readonly<{ certificate: DataOrFile; key: DataOrFile }> | null
+  /** Whether the kubeconfig has credentials that are omitted here, because `server` has no TLS. */
+  hasUnsentCredentials?: boolean
   /** Namespace of this Pod, or the default namespace of the kubeconfig context. */
   namespace: string
 }>
 
 /** The directory in which a Pod finds the token, CA and namespace of its service account. */
 export const SERVICE_ACCOUNT_DIR = '/var/run/secrets/kubernetes.io/serviceaccount'
-/** The fields of a kubeconfig that hold a file path. */
-const PATH_FIELDS = new Set(['certificate-authority', 'client-certificate', 'client-key', 'tokenFile'])
 
 /**
  * Loads the client configuration from the Pod's service account and environment. Tests override `root` and `env`.
@@ -76,15 +75,6 @@ export function loadInClusterConfig({ root = '/', env = process.env }: InCluster
 
 type InClusterOptions = Readonly<{ root?: string; env?: Readonly<Record<string, string | undefined>> }>
 
-/** Returns the fields of a kubeconfig's cluster or user, with their paths resolved against the file's directory. */
-export function resolveKubeconfigPaths(fields: UnstructuredObject, directory: string): UnstructuredObject {
-  const entries = Object.entries(fields).map(([key, value]) => {
-    const isPath = PATH_FIELDS.has(key) && typeof value === 'string' && value !== ''
-    return [key, isPath ? resolve(directory, value) : value]
-  })
-  return Object.fromEntries(entries)
-}
-
 /** Returns the source that a pair of fields such as `client-key-data` and `client-key` names, or null if both are ''. */
 export function toDataOrFile(base64: string, file: string): DataOrFile | null {
   if (base64) return { text: Buffer.from(base64, 'base64').toString() }
@@ -116,7 +106,7 @@ export function readRequiredFile(path: string, what: string): Buffer {
  * Parses the http or https URL of an API server. Throws OperationalError; `where` names the origin of the value in the
  * message.
  */
-export function parseServerUrl(text: string, where: string): URL {
+function parseServerUrl(text: string, where: string): URL {
   const url = URL.parse(text)
   if (!url || !['http:', 'https:'].includes(url.protocol)) {
     throw createKubeConfigError(

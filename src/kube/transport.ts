@@ -2,7 +2,7 @@
 /**
  * HTTP/1.1 transport to the Kubernetes API server, for the daemons (client.ts) and the CLI. Each request uses one
  * keep-alive connection. Only the caller knows whether a retry is safe, so the transport repeats a request in just two
- * cases: after a 401 if the token has changed, and if a read has met a connection that the server had closed.
+ * cases: after a 401 if the credentials have changed, and if a read has met a connection that the server had closed.
  *
  * `connectTimeoutMs` detects an unreachable server, TCP keepalive detects a broken path within KEEPALIVE_MS plus 10 s,
  * and `timeoutMs` detects an unresponsive server.
@@ -24,8 +24,8 @@ export type RequestCredentials = Omit<RequestOptions, 'headers'> & Readonly<{ he
 export interface CredentialSource {
   /** Throws an OperationalError. The call may wait for the user to log in, so it is made before the timeout starts. */
   get(): RequestCredentials | Promise<RequestCredentials>
-  /** Rereads the credentials after the server has rejected them, or after the server's certificate failed to verify. */
-  reload?(): void
+  /** Renews the credentials. Without `rejected`, the cause is that the server's certificate failed to verify. */
+  reload?(rejected?: RequestCredentials): void
 }
 
 export type TransportOptions = Readonly<{
@@ -110,7 +110,7 @@ export class KubeTransport implements KubeApi {
 
   /**
    * Sends a request and returns the 2xx response. Throws for any other status. After a 401, the credentials are
-   * reloaded, and the request is sent once more if the token has changed.
+   * reloaded, and the request is sent once more if they have changed.
    */
   async #open(request: KubeRequest, firstCredentials: RequestCredentials, deadline: RequestDeadline) {
     const { credentials, onResponse, parseError = parseErrorResponse } = this.#options
@@ -118,12 +118,13 @@ export class KubeTransport implements KubeApi {
     let response = await this.#send(request, firstCredentials, deadline)
 
     if (response.statusCode === 401 && credentials.reload) {
-      credentials.reload()
-      // Compare with the token that was sent, because a concurrent request may already have reloaded it.
-      const reloaded = await credentials.get()
-      if (reloaded.headers['Authorization'] !== firstCredentials.headers['Authorization']) {
+      const renewed = await this.#renew(firstCredentials, deadline).catch((error: unknown) => {
         response.destroy()
-        response = await this.#send(request, reloaded, deadline)
+        throw error
+      })
+      if (renewed) {
+        response.destroy()
+        response = await this.#send(request, renewed, deadline)
       }
     }
 
@@ -135,6 +136,24 @@ export class KubeTransport implements KubeApi {
 
     const errorBody = await readStreamText(body, MAX_ERROR_BODY_BYTES)
     throw parseError(request, { status, headers, body: errorBody ?? '' })
+  }
+
+  /** Returns the credentials that replace rejected ones, or null if they are the same. */
+  async #renew(rejected: RequestCredentials, deadline: RequestDeadline): Promise<RequestCredentials | null> {
+    const { credentials } = this.#options
+    credentials.reload?.(rejected)
+
+    // The time that the user takes to log in does not count.
+    deadline.pause()
+    const renewed = await credentials.get()
+    deadline.resume()
+    if (deadline.error) throw deadline.error
+
+    // Compare with what was sent, because a concurrent request may already have renewed it. A new client certificate
+    // comes with a new agent.
+    const isSame =
+      renewed.headers['Authorization'] === rejected.headers['Authorization'] && renewed.agent === rejected.agent
+    return isSame ? null : renewed
   }
 
   /**
@@ -275,7 +294,7 @@ class RequestDeadline {
     socket.once('connect', end).once('close', end)
   }
 
-  /** Suspends the timeout while the consumer processes a chunk. */
+  /** Suspends the timeout while the request does not wait for the server. */
   pause(): void {
     this.#idleSinceMs = Number.POSITIVE_INFINITY
   }

@@ -2,7 +2,7 @@
 /** Opens connections through an HTTP, HTTPS or SOCKS5 proxy. As with kubectl, the proxy resolves the server's name. */
 import { once } from 'node:events'
 import { request } from 'node:http'
-import { connect, isIP, type Socket } from 'node:net'
+import { connect, type Socket } from 'node:net'
 import { type Duplex, duplexPair } from 'node:stream'
 import { type ConnectionOptions, connect as connectTls } from 'node:tls'
 import { urlToHttpOptions } from 'node:url'
@@ -26,8 +26,7 @@ export const DEFAULT_PORTS: Readonly<Record<string, number>> = {
  */
 export function openTunnel(proxy: URL, server: URL, proxyTls: ConnectionOptions): Duplex {
   const address = getAddress(proxy)
-  const servername = isIP(address.host) ? '' : address.host
-  const socket = proxy.protocol === 'https:' ? connectTls({ ...proxyTls, ...address, servername }) : connect(address)
+  const socket = proxy.protocol === 'https:' ? connectTls({ ...proxyTls, ...address }) : connect(address)
 
   const [tunnel, proxyEnd] = duplexPair()
   tunnel.on('close', () => socket.destroy())

@@ -3,10 +3,11 @@
 
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { connect, createSecureContext, type SecureContext, type TLSSocket } from 'node:tls'
+import { connect, type TLSSocket } from 'node:tls'
 import { isCertificateError } from '../../../../kube/errors.ts'
 import { getErrorCode, getErrorMessage, OperationalError } from '../../../../lib/errors.ts'
 import { readStreamText } from '../../../../lib/read-stream.ts'
+import { createTlsClientOptions, type TlsClientOptions } from '../../../../lib/tls-client.ts'
 import { DNS_HAPROXY_TLS_SERVER_NAME } from '../../lib/mtls-keys.ts'
 
 /** TCP port on which PowerDNS and HAProxy Pods accept configuration. It must match control.cfg in the chart. */
@@ -22,7 +23,7 @@ export class DnsOrHaproxyControlClient {
    * Cached TLS context and session. Creating a context takes longer than a request, and so does a handshake without
    * session resumption.
    */
-  #context: { readonly files: string; readonly secureContext: SecureContext; session?: Buffer } | undefined
+  #context: { readonly files: string; readonly options: TlsClientOptions; session?: Buffer } | undefined
 
   /**
    * `host` is the IP address of the Pod. `directory` contains the keys, which are read for each connection so that they
@@ -49,20 +50,16 @@ export class DnsOrHaproxyControlClient {
     try {
       const files = clientPem + ca
       if (this.#context?.files !== files) {
-        this.#context = { files, secureContext: createSecureContext({ key: clientPem, cert: clientPem, ca }) }
+        const settings = { serverName: DNS_HAPROXY_TLS_SERVER_NAME, key: clientPem, cert: clientPem, ca }
+        this.#context = { files, options: createTlsClientOptions(settings) }
       }
     } catch (error) {
       this.#throwKeyError(error)
     }
 
-    const endpoint = { host: this.#host, port: DNS_HAPROXY_POD_CONTROL_PORT, servername: DNS_HAPROXY_TLS_SERVER_NAME }
+    const endpoint = { host: this.#host, port: DNS_HAPROXY_POD_CONTROL_PORT }
     const context = this.#context
-    const socket = connect({
-      ...endpoint,
-      secureContext: context.secureContext,
-      session: context.session,
-      rejectUnauthorized: true,
-    })
+    const socket = connect({ ...endpoint, ...context.options, session: context.session })
     socket.on('session', (session) => {
       context.session = session
     })
