@@ -3,6 +3,9 @@
 import '../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
 import { afterEach, before, test } from 'node:test'
+import { createPodExec } from '../../src/features/revert/cli/pod-exec.ts'
+import { runKubectl } from '../framework/apiserver/kubectl.ts'
+import { mention } from '../framework/mention.ts'
 import {
   assertMigrationSurvives,
   MIGRATION_FAULT_ROWS,
@@ -24,6 +27,31 @@ before(async () => {
 })
 afterEach(async (context) => {
   if ('passed' in context && !context.passed) await printDebugInfo(fixture)
+})
+
+test("createPodExec returns a command's output and its failure through a kubelet", async () => {
+  const namespace = 'metallb-system'
+  const selector = '--selector=app.kubernetes.io/component=speaker'
+  const pod = await runKubectl(
+    fixture,
+    '-n',
+    namespace,
+    'get',
+    'pods',
+    selector,
+    '-o=jsonpath={.items[0].metadata.name}',
+  )
+  const execInPod = createPodExec({ kubeconfig: fixture.server.kubeconfig, requestTimeout: 60_000 })
+  const runScript = (script: string) =>
+    execInPod({ namespace, pod, container: 'speaker', command: ['/usr/lib/metallb/node', '--print', script] })
+
+  // This output takes several messages, which may end within a character.
+  const printed = await runScript('"a&€ ".repeat(1 + 5e4)')
+  const failed = await runScript('process.exit(7)')
+
+  assert.deepEqual(printed, { ok: true, stdout: `${'a&€ '.repeat(50_001)}\n` })
+  assert(!failed.ok)
+  assert.match(failed.error, mention('7'))
 })
 
 test(`helm upgrade from MetalLB ${VERSION} loses requests only while a path changes`, async (context) => {
