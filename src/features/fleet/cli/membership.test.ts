@@ -131,6 +131,12 @@ const JOIN_ERROR_CASES: readonly ErrorCase[] = [
       'cluster c: other clusters cannot reach https://127.0.0.1:6443, the address in your kubeconfig; pass --server c=https://ADDRESS:6443',
   },
   {
+    name: 'an API server has no TLS',
+    prepare: ({ context }) => Object.assign(context.getCluster('c'), { server: 'http://192.0.2.3:8001' }),
+    expected:
+      'cluster c: other clusters would send no token to http://192.0.2.3:8001, which has no TLS; pass --server c=https://ADDRESS:6443',
+  },
+  {
     name: 'a DNS server address is forged',
     prepare: ({ install }) => install('c', 'c', ['--dns-name-servers=c=$(id)']),
     expected: /the DNS server address of cluster c is invalid/,
