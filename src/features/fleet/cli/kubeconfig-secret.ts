@@ -96,6 +96,9 @@ function buildKubeconfig(
   if (!SERVER_PATTERN.test(server) || !URL.canParse(server)) {
     throw createUsageError(`invalid API server URL ${quoteUserString(server)}; pass ${example}`)
   }
+  if (server.startsWith('http:')) {
+    throw createUsageError(`other clusters would send no token to ${server}, which has no TLS; pass ${example}`)
+  }
 
   const authority = cluster.readCertificateAuthority()
   const config = {
