@@ -361,6 +361,27 @@ for (const { edit, annotations } of [
   })
 }
 
+const LEGACY_POOL = { 'metallb.universe.tf/ip-allocated-from-pool': 'former' }
+for (const { name, annotations } of [
+  { name: 'alone', annotations: LEGACY_POOL },
+  { name: 'beside the current one', annotations: { ...LEGACY_POOL, [ALLOCATED_FROM_POOL_ANNOTATION]: 'a' } },
+]) {
+  test(`Controller removes a stale legacy pool annotation ${name}, in one write that keeps the address`, async () => {
+    const service = {
+      ...buildService('web', annotations),
+      status: { loadBalancer: { ingress: [{ ip: '192.0.2.19' }] } },
+    }
+
+    const { api, controller } = await createFixture(buildPool('a', '192.0.2.10-192.0.2.20'), service)
+    await controller.stop()
+
+    const stored = api.objects.get('Service/default/web') ?? assert.fail()
+    assert.deepEqual(stored.metadata.annotations, { [ALLOCATED_FROM_POOL_ANNOTATION]: 'a' })
+    assert.deepEqual(parseServiceStatus(stored).ips, ['192.0.2.19'])
+    assert.equal(api.statusWrites.filter(({ object }) => object.kind === 'Service').length, 1)
+  })
+}
+
 test('Controller writes nothing after a restart for up-to-date Services, including those assigned by MetalLB', async () => {
   const { api, controller } = await createFixture(
     buildPool('a', '192.0.2.10-192.0.2.20'),

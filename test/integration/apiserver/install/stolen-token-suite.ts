@@ -200,6 +200,13 @@ const LEGITIMATE_REQUESTS: readonly ApiAttempt[] = [
     buildAnnotationPatch('metallb.io/ip-allocated-from-pool'),
   ],
   [
+    'changing the legacy pool annotation of a Service',
+    'controller',
+    'PATCH',
+    STATUS,
+    buildAnnotationPatch('metallb.universe.tf/ip-allocated-from-pool'),
+  ],
+  [
     "annotating a Service with the cluster's rank",
     'fleet',
     'PATCH',
