@@ -2,7 +2,7 @@
 /** Decides what to remove from a Service, without touching what another load balancer has written. */
 import type { V1Service } from '@kubernetes/client-node'
 import { ALLOCATED_FROM_POOL_ANNOTATION } from '../../ipam/converge-service.ts'
-import { MANAGED_CONDITIONS } from '../../ipam/service-status.ts'
+import { LEGACY_POOL_ANNOTATION, MANAGED_CONDITIONS } from '../../ipam/service-status.ts'
 import type { Json } from '../../lib/kube-json.ts'
 import { getNestedField } from '../../lib/unstructured.ts'
 import { FLEET_ANNOTATIONS } from '../../model/fleet/fleet-annotations.ts'
@@ -16,7 +16,7 @@ export type ServiceCleanup = Readonly<{ namespace: string; name: string; address
  */
 const OUR_MANAGER = 'metallb-controller'
 const METALLB_MANAGER = 'controller'
-const POOL_ANNOTATIONS = [ALLOCATED_FROM_POOL_ANNOTATION, 'metallb.universe.tf/ip-allocated-from-pool']
+const POOL_ANNOTATIONS = [ALLOCATED_FROM_POOL_ANNOTATION, LEGACY_POOL_ANNOTATION]
 
 /**
  * Returns the cleanup of a Service, or null if it has no trace of metallb-ts. `hasReplacedMetallb` says whether the

@@ -96,7 +96,7 @@ spec:
       reason: Invalid
     - expression: >-
         oldObject == null || object == null ||
-        {{- include "metallb.keepsLabelsAndAnnotations" "['metallb.io/ip-allocated-from-pool', 'fleet.metallb.io/address', 'fleet.metallb.io/rank']" | nindent 8 }}
+        {{- include "metallb.keepsLabelsAndAnnotations" "['metallb.io/ip-allocated-from-pool', 'metallb.universe.tf/ip-allocated-from-pool', 'fleet.metallb.io/address', 'fleet.metallb.io/rank']" | nindent 8 }}
       message: {{ $stolen }}
       reason: Forbidden
     - expression: >-
