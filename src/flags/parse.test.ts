@@ -375,6 +375,7 @@ const METALLB_ARGUMENTS: readonly Readonly<{
     argv: ['--ml-bindaddr=192.0.2.1', '--ml-bindport=7946', '--ml-labels=app=metallb', '--ml-secret-key-path=/etc/ml'],
   },
   { name: 'MetalLB manifests after 0.16', component: 'speaker', argv: ['--gratuitous-arp-interval=60'] },
+  { name: "MetalLB's longest interval", component: 'speaker', argv: ['--gratuitous-arp-interval=2147483647'] },
   { name: 'BFD between speakers', component: 'speaker', argv: ['--l2-bfd-interval=50ms', '--l2-bfd-port=7947'] },
   { name: 'memberlist debugging', component: 'speaker', argv: ['--memberlist-debug'] },
   {

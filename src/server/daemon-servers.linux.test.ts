@@ -287,6 +287,17 @@ test('the HTTPS server applies the TLS flags', async (t) => {
     await close()
   })
 
+  await t.test('cipher suites alone leave the minimum at TLS 1.3, and cause one warning', async () => {
+    const port = await findFreePort()
+    const flags = { port, 'metrics-secure': true, 'tls-cipher-suites': 'TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384' }
+    const { close, lines } = await startServers({ flags })
+
+    assert.equal((await performHandshake(port, {})).protocol, 'TLSv1.3')
+    await assert.rejects(performHandshake(port, { maxVersion: 'TLSv1.2' }))
+    assert.equal(lines.filter((line) => line.includes('--tls-cipher-suites')).length, 1)
+    await close()
+  })
+
   await t.test(
     "the daemon's HTTPS server uses the configured cipher suites for TLS 1.2 and the default suites for TLS 1.3",
     async () => {

@@ -12,11 +12,11 @@ const COMPONENTS = ['controller', 'speaker']
 const inComponents = (key: string) => COMPONENTS.map((component) => `${component}.${key}`)
 const inAlerts = (...names: string[]) => names.map((name) => `prometheus.prometheusRule.${name}`)
 
-/** The names of the values in MetalLB's chart 0.16, except those for FRR. Each of the sections has all of the keys. */
+/** The names of the values in MetalLB's chart 0.16.2, except those for FRR. Each of the sections has all of the keys. */
 const METALLB_KEYS: readonly [sections: string[], keys: string][] = [
   [[''], 'fullnameOverride imagePullSecrets loadBalancerClass nameOverride rbac.create'],
   [COMPONENTS, 'affinity enabled extraContainers labels logLevel nodeSelector podAnnotations priorityClassName'],
-  [COMPONENTS, 'resources runtimeClassName securityContext tolerations'],
+  [COMPONENTS, 'resources revisionHistoryLimit runtimeClassName securityContext tolerations'],
   [inComponents('image'), 'pullPolicy repository tag'],
   [inComponents('serviceAccount'), 'annotations create name'],
   [
@@ -24,7 +24,7 @@ const METALLB_KEYS: readonly [sections: string[], keys: string][] = [
     'enabled failureThreshold initialDelaySeconds periodSeconds port successThreshold timeoutSeconds',
   ],
   [['controller'], 'strategy webhookMode'],
-  [['speaker'], 'excludeInterfaces.enabled ignoreExcludeLB tolerateMaster updateStrategy'],
+  [['speaker'], 'excludeInterfaces.enabled gratuitousARPInterval ignoreExcludeLB tolerateMaster updateStrategy'],
   [['speaker.memberlist'], 'enabled mlBindAddrOverride mlBindPort mlSecretKeyPath'],
   [['speaker.startupProbe'], 'enabled failureThreshold periodSeconds'],
   [['crds'], 'enabled validationFailurePolicy'],
@@ -77,6 +77,29 @@ const MONITOR = {
 }
 
 const CASES: Readonly<{ name: string; values: string; objects: Record<string, object>; noticed: string[] }>[] = [
+  {
+    name: 'the values that MetalLB 0.16.2 has added',
+    values:
+      '{controller: {revisionHistoryLimit: 0}, speaker: {revisionHistoryLimit: 2, gratuitousARPInterval: 2000000}}',
+    objects: {
+      'Deployment metallb-controller': { spec: { revisionHistoryLimit: 0 } },
+      'DaemonSet metallb-speaker': {
+        spec: {
+          revisionHistoryLimit: 2,
+          template: { spec: { containers: [{ args: ['--gratuitous-arp-interval=2000000'] }] } },
+        },
+      },
+    },
+    noticed: [],
+  },
+  {
+    name: 'an obsolete TLS version',
+    values: 'tls: {minVersion: VersionTLS11}',
+    objects: {
+      'Deployment metallb-controller': buildWorkload({ containers: [{ args: ['--tls-min-version=VersionTLS11'] }] }),
+    },
+    noticed: [],
+  },
   {
     name: 'the old names for replicas and NetworkPolicies',
     values: '{networkPolicy: {enabled: true}, replicaCount: {controller: 5}}',
@@ -155,4 +178,24 @@ test("the chart applies MetalLB's defaults of no priority class and the failure 
     configuration?.['webhooks'],
     Array.from({ length: 6 }, () => ({ failurePolicy: 'Fail' })),
   )
+})
+
+/** Pairs of values that mean the same to MetalLB's chart, whose schema gives some keys no type. */
+const EQUIVALENT_VALUES = [
+  { path: 'controller.webhookMode', given: '', usual: 'enabled' },
+  { path: 'networkpolicies.apiPort', given: '443', usual: 443 },
+  { path: 'networkpolicies.defaultDeny', given: 'true', usual: true },
+  { path: 'networkpolicies.enabled', given: 'true', usual: true },
+  { path: 'speaker.gratuitousARPInterval', given: '30', usual: 30 },
+  { path: 'speaker.livenessProbe.port', given: '9000', usual: 9000 },
+  { path: 'speaker.startupProbe.enabled', given: 'true', usual: true },
+  { path: 'speaker.startupProbe.failureThreshold', given: '90', usual: 90 },
+  { path: 'speaker.startupProbe.periodSeconds', given: '7', usual: 7 },
+  { path: 'speaker.wanConfig', given: 'true', usual: true },
+]
+const renderEquivalents = (form: 'given' | 'usual') =>
+  renderChart('', ...EQUIVALENT_VALUES.map((value) => `--set-json=${value.path}=${JSON.stringify(value[form])}`))
+
+test("the chart accepts a quoted number or boolean, or an empty string, wherever MetalLB's chart does", () => {
+  assert.equal(renderEquivalents('given'), renderEquivalents('usual'))
 })

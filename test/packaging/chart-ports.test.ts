@@ -107,6 +107,7 @@ const REJECTED = [
     values: 'speaker: {extraArgs: [--l2-bfd-port, "7946"]}',
     error: /--l2-bfd-port in speaker\.extraArgs and .* both 7946/,
   },
+  { values: 'prometheus: {metricsPort: 0}', error: /prometheus\.metricsPort is 0, .* Remove the value/ },
   { values: 'prometheus: {metricsPort: 7946}', error: /prometheus\.metricsPort and .*mlBindPort are both 7946/ },
   { values: 'prometheus: {secondaryMetricsPort: 17472}', error: /secondaryMetricsPort and .*livenessProbe\.port/ },
   { values: 'speaker: {failureDetector: {interval: 500}}', error: /failureDetector.*interval/s },

@@ -126,7 +126,7 @@ const CASES: readonly ImportCase[] = [
     input: [kubeVip(ARP), WEB],
     report: [
       /--set 'speaker.ping=true'/,
-      /--gratuitous-arp-interval/,
+      /speaker\.gratuitousARPInterval/,
       /speaker.layer2.failback=manual/,
       /^(?!.*rejectUnusedPorts)/s,
     ],
