@@ -252,10 +252,10 @@ export const SPEAKER_FLAGS = {
     help: 'UDP port for BFD between speakers; default: 7947, or 7949 if --ml-bindport is 7947',
   }),
   'gratuitous-arp-interval': defineIntegerFlag({
-    help: 'interval in seconds at which every address is announced again; 0 disables it',
+    help: 'interval in seconds at which every address is announced again; 0 disables it; more than a day counts as a day',
     defaultValue: 0,
     min: 0,
-    max: 86_400,
+    max: 2 ** 31 - 1,
     env: 'METALLB_GRATUITOUS_ARP_INTERVAL',
   }),
   'health-check-annotation': defineBooleanFlag({

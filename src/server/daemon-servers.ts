@@ -26,7 +26,7 @@ import type { ReadinessChecks } from './readiness.ts'
 import { type BindPortFn, bindPortOnce, RetryingPortBinder } from './retrying-port-binder.ts'
 import { NO_RUN_DIRECTORY, type RunDirectory } from './run-directory.ts'
 import { issueCertificateOnDemand, watchCertificateDirectory } from './serving-certificate.ts'
-import { parseTlsFlags, type TlsSettings } from './tls-settings.ts'
+import { parseTlsFlags, type TlsFlagsParseResult, type TlsSettings } from './tls-settings.ts'
 
 type ServerFlags = Pick<
   CommonFlags,
@@ -94,6 +94,8 @@ export async function startDaemonServers(options: DaemonServersOptions): Promise
   const usesHostNetwork = component === 'speaker' || component === 'control-plane-speaker'
   const bind: BindPortFn = usesHostNetwork ? (server, request) => binder.bind(server, request) : bindPortOnce
 
+  logTlsWarnings(flags, log)
+
   // `track` records each server that has started, so that `close` can stop them, also after a later one has failed.
   const started: { close(): Promise<void> }[] = []
   const track = <L extends { close(): Promise<void> }>(listener: L | null): L | null => {
@@ -148,13 +150,24 @@ export async function startDaemonServers(options: DaemonServersOptions): Promise
  * code `badFlag` if they are invalid.
  */
 export function getTlsSettings(flags: ServerFlags): TlsSettings {
-  const result = parseTlsFlags({
+  const result = readTlsFlags(flags)
+  if (!result.ok) throw new OperationalError<ListenErrorDetails>({ code: 'badFlag' }, result.message)
+  return result.settings
+}
+
+function logTlsWarnings(flags: ServerFlags, log: Log): void {
+  const result = readTlsFlags(flags)
+  if (!result.ok) return
+
+  for (const warning of result.warnings) log.warn(warning)
+}
+
+function readTlsFlags(flags: ServerFlags): TlsFlagsParseResult {
+  return parseTlsFlags({
     minVersion: flags['tls-min-version'],
     cipherSuites: splitCommaList(flags['tls-cipher-suites']),
     curves: splitCommaList(flags['tls-curve-preferences']),
   })
-  if (!result.ok) throw new OperationalError<ListenErrorDetails>({ code: 'badFlag' }, result.message)
-  return result.settings
 }
 
 async function startMetricsServer(

@@ -28,6 +28,9 @@ export type Layer2ResponderOptions = Readonly<{
  */
 export type Layer2Components = Readonly<{ responder: L2Responder; links: LinkMonitor; l2Disabled: boolean }>
 
+/** MetalLB accepts intervals that would overflow a timer. */
+const MAX_REPEAT_SECONDS = 86_400
+
 /**
  * Creates the ARP/NDP responder on this machine's network interfaces. If the process lacks the required capability, the
  * responder sends nothing and `l2Disabled` is set. Throws OperationalError `noAddon` if the native addon is
@@ -44,7 +47,7 @@ export function createLayer2Responder(options: Layer2ResponderOptions): Layer2Co
     clock: systemClock,
     log,
     excludeInterfaces,
-    repeatMs: repeatSeconds * 1000,
+    repeatMs: Math.min(repeatSeconds, MAX_REPEAT_SECONDS) * 1000,
   })
   return { responder, links, l2Disabled: fastPath === NOOP_FAST_PATH }
 }

@@ -112,9 +112,7 @@ function noteSpeakerDifferences(translation: Translation, { workloads }: KubeVip
   }
 
   if (workloads.some((workload) => workload.servesServices && workload.isEnabled('vip_arp'))) {
-    translation.reviewInput(
-      'periodic gratuitous ARP stops; speaker.extraArgs={--gratuitous-arp-interval=3} restores it',
-    )
+    translation.reviewInput('periodic gratuitous ARP stops; speaker.gratuitousARPInterval=3 restores it')
   }
 
   if (translation.oldAnnouncements.some(({ protocol }) => protocol === 'layer2')) {
