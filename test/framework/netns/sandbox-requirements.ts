@@ -63,6 +63,7 @@ const REQUIREMENTS: readonly SandboxRequirement[] = [
     prepare: () => build('tools/third-party/unpack-debian chart'),
   },
   { files: 'integration/interop/fleet-dns.*', prepare: () => build('tools/third-party/build-coredns') },
+  { files: '{e2e,matrix}/**', prepare: () => build('tools/third-party/unpack-gcc') },
   { files: '{e2e,matrix}/*', prepare: () => build('tools/third-party/build-kubernetes node') },
   {
     files: '{e2e,matrix}/!(api-failover.*|hardened-pods.*)',
