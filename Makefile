@@ -155,7 +155,7 @@ recording: packages-cluster image ## Record the terminal session of the site's l
 	@node demo/cluster/record.ts
 
 ##@ Release
-.PHONY: release check-tag publish publish-github publish-npm
+.PHONY: release check-tag publish publish-github publish-npm compare-metallb
 
 release: packages-release build ## Build all release artifacts in build/release/ (see docs/dev/release.md)
 	@node tools/release/release.ts
@@ -171,6 +171,9 @@ publish-github: ## Attach the files of build/release/ to the GitHub release of R
 
 publish-npm: ## Publish the CLI of build/release/ to npm
 	@tools/release/publish npm
+
+compare-metallb: $(INSTALLED) ## Compare CRDs, values and flags with MetalLB's latest release, or with METALLB=DIRECTORY
+	@$(if $(METALLB),node tools/upstream/compare.ts "$(METALLB)",tools/upstream/compare-latest)
 
 # The prerequisites of the targets above.
 .PHONY: native packages-demo packages-fleet packages-test packages-integration packages-image packages-cluster packages-release

@@ -123,6 +123,11 @@ test('the weekly workflow audits the runtime dependencies', () => {
   assert.equal(jobs['audit']?.steps?.at(-1)?.run, AUDIT)
 })
 
+test("the weekly workflow compares this project with MetalLB's latest release", () => {
+  const { jobs }: Workflow = parse(readRepoFile('.github/workflows/weekly.yaml'))
+  assert.deepEqual(jobs['compare-metallb']?.steps?.at(-1), { run: 'make compare-metallb' })
+})
+
 test("the scripts behind the workflows' targets run no install scripts of npm packages", () => {
   for (const path of ['Makefile', 'tools/third-party/install', 'deploy/image/build-step']) {
     assert.doesNotMatch(readRepoFile(path), /^[^#\n]*(?:npm|"\$@") (?:ci|install)\b(?!.*--ignore-scripts)/m, path)
