@@ -4,6 +4,7 @@ import '../../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
 import { suite, test } from 'node:test'
 import { LAN_GOSSIP_CONFIG } from '../../../src/gossip/config.ts'
+import { deriveMemberlistKeys } from '../../../src/gossip/crypto.ts'
 import { MEMBERLIST_VERSIONS } from '../../../src/gossip/member.ts'
 import type { GossipDropReason } from '../../../src/gossip/messages.ts'
 import { pollUntil } from '../../framework/netns/poll.ts'
@@ -80,6 +81,28 @@ await suite("metallb-ts members and serf agents join each other's memberlist", {
       await serf.setTag('kind', 'switch')
       await local.waitForSerfTag(serf.name, 'switch')
       await assertUnderstood({ local, serf })
+    })
+  }
+
+  for (const by of ['us', 'serf']) {
+    test(`a join that is initiated by ${by} succeeds if serf has the key of MetalLB 0.16.2, and updates spread over UDP`, async (t) => {
+      const cluster = fixture.createCluster(t)
+      const secret = encodeText('A1b2C3d4E5f6G7h8I9j0Kw')
+      const key = deriveMemberlistKeys(secret).hashed
+      const [local, serf] = await Promise.all([cluster.startMember({ secret }), cluster.startSerf({ key })])
+
+      if (by === 'us') assert.equal(await local.join(serf.host), 1)
+      else assert.equal(await serf.join(local.host), true)
+      await serf.waitForState(local.name, 'alive', GOSSIP_TIMEOUT_MS)
+
+      await local.setMeta(encodeText('new words'))
+      await serf.waitForRole(local.name, 'new words')
+      await serf.setTag('kind', 'switch')
+      await local.waitForSerfTag(serf.name, 'switch')
+
+      // Only our first request has the other key.
+      assert.equal(serf.findLogLines('[ERR]').length, by === 'us' ? 1 : 0)
+      assert.equal((await local.counters()).drops.notDecrypted, 0)
     })
   }
 

@@ -3,6 +3,7 @@
  * Child process that runs one member of this project's memberlist implementation, controlled over IPC. gossip-member.ts
  * starts it.
  */
+import { Keyring } from '../../../src/gossip/keyring.ts'
 import {
   type Memberlist,
   type MemberlistCounters,
@@ -19,7 +20,9 @@ import { createLinuxSocketFactory } from '../../../src/os/memberlist-sockets.ts'
 export type GossipMemberOptions = Pick<
   MemberlistOptions,
   'name' | 'bind' | 'config' | 'key' | 'label' | 'meta' | 'known' | 'versions'
->
+> &
+  /** A secret replaces `key` with a keyring, which cannot be sent to another process. */
+  Readonly<{ secret?: Uint8Array }>
 export type GossipCommand =
   | Readonly<{ type: 'open'; plan: GossipMemberOptions }>
   | Readonly<{ type: 'join'; peers: readonly SocketAddress[] }>
@@ -71,9 +74,10 @@ async function handleCommand(command: GossipCommand): Promise<GossipCommandResul
   }
 }
 
-function buildGossipOptions(plan: GossipMemberOptions): MemberlistOptions {
+function buildGossipOptions({ secret, ...plan }: GossipMemberOptions): MemberlistOptions {
   return {
     ...plan,
+    ...(secret && { key: new Keyring(secret, systemClock) }),
     network: createLinuxSocketFactory(),
     clock: systemClock,
     random: Math.random,

@@ -28,13 +28,16 @@ const REPLY_WAIT_MS = 400
 export class MixedVersionsFixture {
   readonly #fixture: FailoverFixture
   readonly #staging: string
+  /** The directory with the memberlist secret. */
+  readonly #secret: string
   readonly #tap = new EthernetTap('eth0', ['ip', 'netns', 'exec', CLIENT.name])
   readonly #running = new Set<string>()
 
   /** Use `build` to create an instance. */
-  constructor(fixture: FailoverFixture, staging: string) {
+  constructor(fixture: FailoverFixture, staging: string, secret: string) {
     this.#fixture = fixture
     this.#staging = staging
+    this.#secret = secret
   }
 
   /** Creates the network, the objects and the servers of the health checks, without starting any speaker. */
@@ -46,12 +49,15 @@ export class MixedVersionsFixture {
     writeFileSync(join(staging, 'nodes.json'), renderNodes({}))
     writeFileSync(join(staging, 'services.json'), renderServices())
 
+    const secret = mkdtempSync(join(directory, 'secret-'))
+    writeFileSync(join(secret, 'secretkey'), 'A1b2C3d4E5f6G7h8I9j0Kw')
+
     const hosts = await buildNetwork(listHostConfigs())
     const fixture = new FailoverFixture({ directory, example: staging }, hosts)
 
     await Promise.all(NODES.map((node) => prepareNode(fixture, node)))
 
-    return new MixedVersionsFixture(fixture, staging)
+    return new MixedVersionsFixture(fixture, staging, secret)
   }
 
   /** Replaces the annotations of all Nodes. */
@@ -72,7 +78,7 @@ export class MixedVersionsFixture {
       const isCurrent = isUpgraded || version === 'current'
       const released = isCurrent ? {} : { launcher: [getReleasedPath('dist/metallb')] }
       this.#running.add(name)
-      await this.#fixture.start(name, { ...launchOptions, ...released })
+      await this.#fixture.start(name, { secret: this.#secret, ...launchOptions, ...released })
     })
     await Promise.all(starts)
   }
