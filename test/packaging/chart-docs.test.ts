@@ -44,6 +44,15 @@ for (const example of ['examples/helm/argo-cd.yaml', 'examples/helm/flux.yaml'])
   })
 }
 
+test('the Flux example waits as long as the upgrade guide, and follows each commit', () => {
+  const objects = parseAllDocuments(read('examples/helm/flux.yaml'))
+  const release = objects.find((object) => object.get('kind') === 'HelmRelease') ?? assert.fail()
+  const [, timeout] = /--wait --timeout (\S+)/.exec(read('docs/guides/upgrade.md')) ?? assert.fail()
+
+  assert.equal(release.getIn(['spec', 'timeout']), timeout)
+  assert.equal(release.getIn(['spec', 'chart', 'spec', 'reconcileStrategy']), 'Revision')
+})
+
 // No test runs Flux, and ../matrix/argo-cd/ can take only the commands from the tutorial, and not these settings.
 const GITOPS_SETTINGS = [
   { heading: 'With Argo CD', settings: ['prune: false'] },
