@@ -5,13 +5,16 @@ import { type ExecFileException, execFile } from 'node:child_process'
 import * as v from 'valibot'
 import type { ConnectionOptions } from '../../../cli/cluster/cluster.ts'
 import { createUsageError } from '../../../cli/exit-codes-and-output.ts'
+import { SECRETS } from '../../../kube/api-resources.ts'
+import { listObjects } from '../../../kube/objects.ts'
 import { getErrorCode, OperationalError } from '../../../lib/errors.ts'
 import { runToCompletion } from '../../../lib/steps.ts'
-import { getNestedField, tryParseJson } from '../../../lib/unstructured.ts'
+import { getNestedField, getNestedString, tryParseJson } from '../../../lib/unstructured.ts'
 import { parseDocument, splitDocuments } from '../../../manifests/parse-documents.ts'
-import { quoteUserString } from '../../../model/message-format.ts'
+import { formatList, quoteUserString } from '../../../model/message-format.ts'
 import { WorkloadFields } from '../../../model/object-schemas.ts'
 import { lenientObject, RawText } from '../../../model/schema.ts'
+import type { Installation } from './read-cluster.ts'
 import { formatKubectl } from './report.ts'
 import { findContainer } from './target.ts'
 
@@ -19,6 +22,10 @@ const MAX_OUTPUT_BYTES = 64 * 2 ** 20
 const MAX_ERROR_LENGTH = 4000
 const ON_DELETE_FLAG = '--set=speaker.updateStrategy.type=OnDelete'
 const RELEASE_NAME = /^[a-z0-9][a-z0-9.-]{0,52}$/
+
+/** Matches the kinds in MetalLB's chart that belong to no namespace. */
+const CLUSTER_SCOPED_KIND =
+  /^(?:CustomResourceDefinition|ClusterRole(?:Binding)?|\w+WebhookConfiguration|PodSecurityPolicy)$/
 
 /** Flags of `helm upgrade` that must not be passed on, and why. */
 const RESERVED_FLAGS = [
@@ -100,15 +107,55 @@ function describeHelmFailure(error: ExecFileException, stderr: string): string {
   return `Helm failed: ${cause}`
 }
 
-/** `helm get metadata` prints `applyMethod` and `status`, and `helm upgrade` prints `manifest`. */
-const HelmOutput = lenientObject({ applyMethod: RawText, status: RawText, manifest: RawText })
+/** `helm upgrade` prints `manifest`, and `helm get metadata` the other fields. `namespace` is that of the objects. */
+const HelmOutput = lenientObject({ applyMethod: RawText, namespace: RawText, status: RawText, manifest: RawText })
+
+/** A release, and the namespace of the Secrets in which Helm stores it. */
+type StoredRelease = v.InferOutput<typeof HelmOutput> & Readonly<{ storageNamespace: string }>
+
+/**
+ * Finds the release that has installed into the installation's namespace. Flux stores it in the namespace of the
+ * HelmRelease instead, where Helm finds it only if told. Throws an OperationalError unless there is exactly one.
+ */
+async function findRelease(
+  runHelm: HelmRunner,
+  { api, namespace }: Installation,
+  name: string,
+): Promise<StoredRelease> {
+  const read = async (storageNamespace: string) => {
+    const output = await runHelm(['get', 'metadata', name, `--namespace=${storageNamespace}`, '--output=json'])
+    return { ...v.parse(HelmOutput, tryParseJson(output)), storageNamespace }
+  }
+
+  const secrets = await listObjects(api, SECRETS, { labelSelector: `owner=helm,name=${name}` })
+  const candidates = new Set(secrets.map(({ metadata }) => metadata?.namespace ?? ''))
+  const releases = await Promise.all([...candidates].map(read))
+  const [found, ...others] = releases.filter((release) => release.namespace === namespace)
+
+  // Without such a Secret, the release has another storage driver, or Helm reports that it does not exist.
+  if (!found) return await read(namespace)
+  if (others.length === 0) return found
+
+  const places = formatList([found, ...others].map(({ storageNamespace }) => storageNamespace))
+  throw new OperationalError(
+    { code: 'helmFailed' },
+    `the namespaces ${places} each store a Helm release ${name} for namespace ${namespace}. Compare them with helm ` +
+      `history, and delete the Secrets with the labels owner=helm,name=${name} of the outdated one`,
+  )
+}
+
+function parseManifests(text: string): readonly unknown[] {
+  return Array.from(
+    splitDocuments(text),
+    ({ start, end }) => runToCompletion(parseDocument(text.slice(start, end))).value,
+  )
+}
 
 /** Returns the first DaemonSet of a YAML stream that has a container of this name. */
 function findDaemonSet(text: string, container: string): unknown {
-  const objects = splitDocuments(text).map(
-    ({ start, end }) => runToCompletion(parseDocument(text.slice(start, end))).value,
+  return parseManifests(text).find(
+    (item) => v.parse(WorkloadFields, item).kind === 'DaemonSet' && findContainer(item, container),
   )
-  return objects.find((item) => v.parse(WorkloadFields, item).kind === 'DaemonSet' && findContainer(item, container))
 }
 
 /** Returns the speaker DaemonSet of a YAML stream. Throws an OperationalError with code `unknownTarget`. */
@@ -122,19 +169,44 @@ export function findSpeakerManifest(text: string, source: string): unknown {
   )
 }
 
+/** Throws a usage error if objects of a YAML stream lack a namespace, so that Helm would create them in this one. */
+function requireExplicitNamespaces(text: string, storageNamespace: string): void {
+  const misplaced = parseManifests(text).flatMap((object) => {
+    const kind = getNestedString(object, 'kind')
+    const isPlaced = kind === '' || CLUSTER_SCOPED_KIND.test(kind) || getNestedString(object, 'metadata', 'namespace')
+    return isPlaced ? [] : `${kind} ${getNestedString(object, 'metadata', 'name')}`
+  })
+  if (misplaced.length === 0) return
+
+  throw createUsageError(
+    `the chart gives ${formatList(misplaced)} no namespace, so Helm would use ${storageNamespace}, where the release ` +
+      'is stored. Turn these objects off in the values for this command, or choose a newer version of the chart',
+  )
+}
+
+type OpenOptions = Readonly<{
+  connection?: ConnectionOptions
+  isResumed?: boolean
+  /** The managedFields of the live speaker DaemonSet. */
+  managedFields?: readonly Readonly<{ manager?: string; operation?: string }>[] | undefined
+}>
+
 /** The upgrade of one release to MetalLB's chart. Every method throws an OperationalError if Helm fails. */
 export class HelmRelease {
   readonly name: string
   readonly #runHelm: HelmRunner
   readonly #args: readonly string[]
+  /** The namespace in which the release is stored, or null if that is the namespace of its objects. */
+  readonly #foreignStorage: string | null
   /** The YAML stream that `renderSpeakers` has rendered. */
   #manifest = ''
 
   /** `args` is the complete command line of the upgrade, which `open` builds. */
-  constructor(name: string, runHelm: HelmRunner, args: readonly string[]) {
+  constructor(name: string, runHelm: HelmRunner, args: readonly string[], foreignStorage: string | null) {
     this.name = name
     this.#runHelm = runHelm
     this.#args = args
+    this.#foreignStorage = foreignStorage
   }
 
   /**
@@ -143,17 +215,15 @@ export class HelmRelease {
    */
   static async open(
     runHelm: HelmRunner,
-    namespace: string,
+    installation: Installation,
     { release, chart, flags }: HelmUpgrade,
-    { connection = {}, isResumed = false }: Readonly<{ connection?: ConnectionOptions; isResumed?: boolean }> = {},
+    { connection = {}, isResumed = false, managedFields = [] }: OpenOptions = {},
   ): Promise<HelmRelease> {
-    const scope = `--namespace=${namespace}`
-    const metadata = tryParseJson(await runHelm(['get', 'metadata', release, scope, '--output=json']))
-    const { applyMethod, status } = v.parse(HelmOutput, metadata)
+    const { applyMethod, status, storageNamespace } = await findRelease(runHelm, installation, release)
 
     if (status === 'pending-upgrade' || status === 'pending-rollback') {
       const selector = `owner=helm,name=${release},status=${status}`
-      const deleteCommand = formatKubectl(['-n', namespace, 'delete', 'secret', '-l', selector], connection)
+      const deleteCommand = formatKubectl(['-n', storageNamespace, 'delete', 'secret', '-l', selector], connection)
       throw new OperationalError(
         { code: 'helmFailed' },
         `the Helm release ${release} has the status ${status}. If no Helm is running, do not use helm rollback, but delete ` +
@@ -173,9 +243,26 @@ export class HelmRelease {
 
     // MetalLB's charts up to 0.14 set a caBundle that the controllers own, which is a conflict for server-side apply.
     // With client-side apply, Helm refuses --force-conflicts.
-    const usesServerSideApply = applyMethod === 'ssa'
-    const force = usesServerSideApply ? ['--force-conflicts'] : []
-    return new HelmRelease(release, runHelm, ['upgrade', release, chart, scope, ...flags, ...force, '--reset-values'])
+    // Server-side apply also keeps the fields of other managers, such as the containers that Flux has applied.
+    const hasOtherManager = managedFields.some(({ manager, operation }) => operation === 'Apply' && manager !== 'helm')
+    const applyFlags = applyMethod === 'ssa' ? [hasOtherManager ? '--server-side=false' : '--force-conflicts'] : []
+
+    // Helm renders the chart for the namespace in the stored release, whatever --namespace is.
+    const args = [
+      'upgrade',
+      release,
+      chart,
+      `--namespace=${storageNamespace}`,
+      ...flags,
+      ...applyFlags,
+      '--reset-values',
+    ]
+    return new HelmRelease(
+      release,
+      runHelm,
+      args,
+      storageNamespace === installation.namespace ? null : storageNamespace,
+    )
   }
 
   /** Returns the speaker DaemonSet that `upgradeExceptSpeakers` would apply, without changing anything. */
@@ -185,6 +272,7 @@ export class HelmRelease {
     const jsonStart = Math.max(0, output.search(/^\{/m))
     const release = tryParseJson(output.slice(jsonStart))
     this.#manifest = v.parse(HelmOutput, release).manifest
+    if (this.#foreignStorage) requireExplicitNamespaces(this.#manifest, this.#foreignStorage)
 
     const daemonSet = findSpeakerManifest(this.#manifest, 'the chart with these values')
     if (v.parse(WorkloadFields, daemonSet).spec.updateStrategy.type === 'OnDelete') return daemonSet
