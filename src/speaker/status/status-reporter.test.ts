@@ -5,11 +5,19 @@ import { SAMPLE_PEER_STATS } from '../../../test/framework/builders/speaker/bgp-
 import { SimClock } from '../../../test/framework/fake/clock.ts'
 import { SimLinks } from '../../../test/framework/fake/network-links.ts'
 import { StatusWriteRecorder } from '../../../test/framework/fake/status-write-recorder.ts'
+import { StatusWriteQueue } from '../../daemon/status-write-queue.ts'
 import type { KubeApi } from '../../kube/api.ts'
 import { createLog } from '../../lib/log.ts'
 import { asRecord, getNestedList } from '../../lib/unstructured.ts'
 import { parseConfigurationState } from '../../model/configuration-state.ts'
 import { EMPTY_NODE_NETWORK_INFO } from '../../model/node/node-network.ts'
+import { BfdDownEventRecorder } from './bfd-down-events.ts'
+import { BgpAnnouncementReporter } from './bgp-announcement-reporter.ts'
+import { BgpSessionEventRecorder } from './bgp-session-events.ts'
+import { SessionStateReconciler } from './bgp-session-state-reconciler.ts'
+import { NotAnnouncedReporter } from './not-announced-reporter.ts'
+import { ServiceStatusReconciler } from './service-status-reconciler.ts'
+import { StatusObjectCountLimiter } from './status-object-count-limiter.ts'
 import { SpeakerStatusReporter } from './status-reporter.ts'
 
 /** With 300 speakers, each may write about every 4 s. */
@@ -78,6 +86,36 @@ test('SpeakerStatusReporter does not let a rate-limited ConfigurationState write
   await clock.advance(60_000)
   assert.deepEqual(written.slice(length), [1])
   await reporter.stop()
+})
+
+test('SpeakerStatusReporter closes the parts that emit Events and statuses before its write queues', async (t) => {
+  const clock = new SimClock()
+  const store = new StatusWriteRecorder(clock)
+  const api: KubeApi = {
+    request: (request) => store.request(request),
+    stream: (request) => store.stream(request),
+    close() {},
+  }
+  const reporter = await startReporter(api, clock)
+  await clock.advance(61_000)
+
+  const producers = [
+    BfdDownEventRecorder,
+    BgpAnnouncementReporter,
+    BgpSessionEventRecorder,
+    NotAnnouncedReporter,
+    ServiceStatusReconciler,
+    SessionStateReconciler,
+    StatusObjectCountLimiter,
+  ]
+  const closed: string[] = []
+  for (const part of [...producers, StatusWriteQueue])
+    t.mock.method(part.prototype, 'close', () => void closed.push(part.name))
+  await reporter.stop()
+
+  const firstQueue = closed.indexOf('StatusWriteQueue')
+  assert.deepEqual(new Set(closed.slice(0, firstQueue)), new Set(producers.map(({ name }) => name)))
+  assert.deepEqual(closed.slice(firstQueue), ['StatusWriteQueue', 'StatusWriteQueue', 'StatusWriteQueue'])
 })
 
 test('SpeakerStatusReporter reports its stop at once, and waits only a second for a slow API server', async () => {
