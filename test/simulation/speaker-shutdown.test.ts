@@ -34,15 +34,16 @@ async function recordShutdown(t: TestContext, { hasSuccessor }: { hasSuccessor: 
   await cluster.advance(5000)
 
   const steps: string[] = []
-  const record = (part, method: string) => {
+  const record = (part: Function, method: string) => {
     const original = part.prototype[method]
     t.mock.method(part.prototype, method, function (this: unknown, ...args: unknown[]) {
       steps.push([`${part.name}.${method}`, ...(method === 'setHold' ? args : [])].join(' '))
       return original.apply(this, args)
     })
   }
-  for (const part of [...BACKGROUND_PARTS, L2Responder, MemberlistLink, MoveRecorder, SpeakerList])
+  for (const part of [...BACKGROUND_PARTS, L2Responder, MemberlistLink, MoveRecorder, SpeakerList]) {
     record(part, 'close')
+  }
   record(L2Responder, 'setHold')
   record(SpeakerList, 'leave')
   record(RejoinHold, 'end')

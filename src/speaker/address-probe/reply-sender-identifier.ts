@@ -6,6 +6,7 @@
 
 import { setEvictingOldest } from '../../lib/bounded-map.ts'
 import { type Clock, sleep } from '../../lib/clock.ts'
+import { Listeners } from '../../lib/listeners.ts'
 import type { Node } from '../../model/node/node.ts'
 import { formatIp, type Ip, parseIp } from '../../net/ip.ts'
 import { type Link, listAttachedNetworks } from '../../net/links.ts'
@@ -87,7 +88,7 @@ export class ProbeReplySenderIdentifier {
   readonly #hosts = new Map<string, ObservedHost>()
   /** The running probe of all Node addresses, by interface index. */
   readonly #nodeSweeps = new Map<number, Promise<void>>()
-  #onProxyFound: () => void = () => {}
+  readonly #proxyListeners = new Listeners()
   #proxyCount = 0
   /** The running call of `identifyHost`. */
   #identification: Promise<void> | null = null
@@ -104,9 +105,9 @@ export class ProbeReplySenderIdentifier {
     return this.#options.isMigrating?.() ?? false
   }
 
-  /** Sets the listener that is called when a new ARP proxy is detected. */
+  /** Adds a listener that is called when a new ARP proxy is detected. */
   onProxyFound(listener: () => void): void {
-    this.#onProxyFound = listener
+    this.#proxyListeners.add(listener)
   }
 
   /** Returns the local link whose network contains the address (canonical text), or null if there is none. */
@@ -286,7 +287,7 @@ export class ProbeReplySenderIdentifier {
   #updateProxyCount(): void {
     const before = this.#proxyCount
     this.#proxyCount = this.listProxies().length
-    if (this.#proxyCount > before) this.#onProxyFound()
+    if (this.#proxyCount > before) this.#proxyListeners.emit()
   }
 
   /**

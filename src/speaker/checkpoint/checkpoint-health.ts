@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 import { createFinding, type Finding } from '../../findings/finding.ts'
+import { Listeners } from '../../lib/listeners.ts'
 import type { MetricRegistry } from '../../lib/metric-registry.ts'
 import { describeNamespacesOverQuota } from './checkpoint-quota.ts'
 
@@ -12,7 +13,7 @@ export class CheckpointHealth {
   #error: string | null = null
   /** Message that names the namespaces over their checkpoint quota; null if there are none. */
   #omission: string | null = null
-  #listener: ((findings: readonly Finding[]) => void) | null = null
+  readonly #findingsListeners = new Listeners<[findings: readonly Finding[]]>()
 
   registerMetrics(metrics: MetricRegistry): void {
     metrics
@@ -29,12 +30,12 @@ export class CheckpointHealth {
 
     this.#omission = omission
     this.#error = error
-    this.#listener?.(this.#listFindings())
+    this.#findingsListeners.emit(this.#listFindings())
   }
 
   /** Calls the listener with the current findings, and again whenever they change. */
   onFindings(listener: (findings: readonly Finding[]) => void): void {
-    this.#listener = listener
+    this.#findingsListeners.add(listener)
     listener(this.#listFindings())
   }
 

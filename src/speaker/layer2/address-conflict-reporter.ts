@@ -12,6 +12,7 @@ import type { L2AddressConflict } from '../../l2/responder.ts'
 import { runInBackground } from '../../lib/background-task.ts'
 import type { Clock } from '../../lib/clock.ts'
 import type { EventWrite } from '../../lib/kube-object.ts'
+import { Listeners } from '../../lib/listeners.ts'
 import type { Log } from '../../lib/log.ts'
 import { formatIp, parseIp } from '../../net/ip.ts'
 import type { PlannedService } from '../announce-decision-observer.ts'
@@ -64,23 +65,23 @@ export class AddressConflictReporter implements AddressConflictStats {
   readonly #addresses = new Map<string, { services: number; lastReportedMs: number }>()
   #isSuppressed: (mac: string) => boolean = () => false
   #identify: ((conflict: L2AddressConflict) => Promise<void>) | undefined
-  #recordEvent: ((event: EventWrite) => void) | null = null
+  readonly #eventListeners = new Listeners<[event: EventWrite]>()
   #note: Readonly<{ mac: string; message: string; atMs: number }> | undefined
-  #onNote: (() => void) | undefined
+  readonly #noteListeners = new Listeners()
 
   constructor(options: AddressConflictReporterOptions) {
     this.#options = options
     this.#detector = new AddressConflictDetector({ isMember: (mac) => options.isMember(mac) })
   }
 
-  /** Sets the listener that receives Events about Services. Conflicts are logged whether or not it is set. */
+  /** Adds a listener that receives Events about Services. Conflicts are logged even without one. */
   onEvent(listener: (event: EventWrite) => void): void {
-    this.#recordEvent = listener
+    this.#eventListeners.add(listener)
   }
 
-  /** Sets the listener that is called when `refreshNotes` has a new note. */
+  /** Adds a listener that is called when `refreshNotes` has a new note. */
   onNote(listener: () => void): void {
-    this.#onNote = listener
+    this.#noteListeners.add(listener)
   }
 
   /**
@@ -151,7 +152,7 @@ export class AddressConflictReporter implements AddressConflictStats {
     log.info(message, { event: 'unidentifiedResponder', ips: [ip], mac, interface: link })
 
     this.#note = { mac, message, atMs }
-    this.#onNote?.()
+    this.#noteListeners.emit()
   }
 
   /**
@@ -226,7 +227,14 @@ export class AddressConflictReporter implements AddressConflictStats {
       const object = { kind: 'Service', namespace, name }
       // A Service that was read from a file has no UID.
       const uidField = uid === '' ? {} : { uid }
-      this.#recordEvent?.({ object, type: 'Warning', reason: 'addressConflict', message, annotations, ...uidField })
+      this.#eventListeners.emit({
+        object,
+        type: 'Warning',
+        reason: 'addressConflict',
+        message,
+        annotations,
+        ...uidField,
+      })
     }
   }
 }

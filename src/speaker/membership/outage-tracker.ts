@@ -7,6 +7,7 @@ import type { MemberView } from '../../gossip/memberlist.ts'
 import type { PushPullMemberState } from '../../gossip/messages.ts'
 import { setEvictingOldest } from '../../lib/bounded-map.ts'
 import type { Clock } from '../../lib/clock.ts'
+import { Listeners } from '../../lib/listeners.ts'
 import { decodeSpeakerMetadata } from '../../plan/members/node-meta.ts'
 import type { BfdFailureDetector } from './bfd-failure-detector.ts'
 import type { MembershipEventLog } from './event-log.ts'
@@ -31,9 +32,9 @@ type OutageTrackerOptions = Readonly<{
 
 export class OutageTracker {
   /** Called when this node learns that it was declared dead. For `isCutOff`, see `BfdFailureDetector.isCutOff`. */
-  onDeclaredDead: (isCutOff: boolean) => void = () => {}
+  readonly declaredDeadListeners = new Listeners<[isCutOff: boolean]>()
   /** Called when this node learns that it was declared dead, and the outage was its own. `atMs` is monotonic. */
-  onReturned: (atMs: number) => void = () => {}
+  readonly returnListeners = new Listeners<[atMs: number]>()
   readonly departures = new Map<string, Departure>()
   readonly #options: OutageTrackerOptions
   readonly #dead = new Map<string, true>()
@@ -46,7 +47,7 @@ export class OutageTracker {
   }
 
   /**
-   * Called after refuting a `dead` message about this node. It notifies the `onDeclaredDead` listener and re-announces
+   * Called after refuting a `dead` message about this node. It notifies `declaredDeadListeners` and re-announces
    * the addresses, because neighbor caches may point to the node that took over.
    *
    * A node that is alone, or that learns of its death in a push/pull (`from` is empty), may still have the addresses of
@@ -54,12 +55,12 @@ export class OutageTracker {
    */
   onDeathRefuted(from: string): void {
     const { session, detector, reannouncer, eventLog, clock } = this.#options
-    if (!session.isLeaving) this.onDeclaredDead(detector.isCutOff)
+    if (!session.isLeaving) this.declaredDeadListeners.emit(detector.isCutOff)
 
     // If this node had also declared the peer dead, the outage may have been the peer's.
     const isFromPushPull = from === ''
     const mayBeMutual = isFromPushPull || this.#dead.has(from) || clock.monotonicMs() - this.#healedMs < STALE_GOSSIP_MS
-    if (detector.isCutOff || !mayBeMutual) this.onReturned(clock.monotonicMs())
+    if (detector.isCutOff || !mayBeMutual) this.returnListeners.emit(clock.monotonicMs())
 
     if (isFromPushPull) {
       this.onPartitionHealed()
@@ -83,7 +84,7 @@ export class OutageTracker {
     // A speaker that is starting does not know this node either, but has not stood in for it.
     const live = states.filter(({ state }) => state === 'alive')
     const hasStandIn = live.some(({ meta }) => decodeSpeakerMetadata(meta)?.announces !== false)
-    if (hasStandIn) this.onReturned(clock.monotonicMs())
+    if (hasStandIn) this.returnListeners.emit(clock.monotonicMs())
   }
 
   /** Notes that this node has had no carrier for so long that working peers have declared it dead. */
@@ -106,7 +107,7 @@ export class OutageTracker {
     const hasKeptWorking = ({ name, incarnation }: MemberView) =>
       incarnations.get(name) === incarnation && detector.isUp(name)
     clock.after(CATCH_UP_MS, () => {
-      if (session.gossip.members().some(hasKeptWorking)) this.onReturned(atMs)
+      if (session.gossip.members().some(hasKeptWorking)) this.returnListeners.emit(atMs)
     })
   }
 
@@ -141,8 +142,8 @@ export class OutageTracker {
     this.#healedMs = clock.monotonicMs()
     reannouncer.request('partitionHealed')
 
-    // `isCutOff` is reset only after a delay. A `dead` message about this node may still arrive, and `onDeclaredDead`
-    // must then report the outage.
+    // `isCutOff` is reset only after a delay. A `dead` message about this node may still arrive, and the listeners
+    // must then learn of the outage.
     clock.after(REANNOUNCE_DELAY_MS, () => {
       detector.isCutOff = false
     })

@@ -9,6 +9,7 @@
 import type { L2Responder } from '../../l2/responder.ts'
 import { runInBackground } from '../../lib/background-task.ts'
 import { type Clock, sleep } from '../../lib/clock.ts'
+import { Listeners } from '../../lib/listeners.ts'
 import type { MemberlistLink } from './memberlist-link.ts'
 import type { SpeakerList } from './speaker-list.ts'
 
@@ -38,7 +39,7 @@ type SilentLinkDetectorOptions = Readonly<{
 export class SilentLinkDetector {
   readonly #options: SilentLinkDetectorOptions
   readonly #closing = new AbortController()
-  #listener: (hasHeardPeer: boolean) => void = () => {}
+  readonly #heardListeners = new Listeners<[hasHeardPeer: boolean]>()
   /** The memberlist addresses of the speakers that are probed. */
   #peers: readonly string[] = []
   #aliveCount = 0
@@ -86,9 +87,9 @@ export class SilentLinkDetector {
     return this.#hasStartedApart
   }
 
-  /** Sets the listener for the end of a silence. `hasHeardPeer` is false if only a gateway has answered. */
+  /** Adds a listener for the end of a silence. `hasHeardPeer` is false if only a gateway has answered. */
   onHeard(listener: (hasHeardPeer: boolean) => void): void {
-    this.#listener = listener
+    this.#heardListeners.add(listener)
   }
 
   close(): void {
@@ -148,7 +149,7 @@ export class SilentLinkDetector {
     if (!this.#isSilent) return
 
     this.#isSilent = false
-    this.#listener(hasHeardPeer)
+    this.#heardListeners.emit(hasHeardPeer)
     this.#options.responder.setGuard(null)
 
     this.#options.clock.after(MEET_PEERS_TIMEOUT_MS, () => {

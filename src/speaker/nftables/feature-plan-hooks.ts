@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import { awaitWithTimeout, type Clock } from '../../lib/clock.ts'
+import { Listeners } from '../../lib/listeners.ts'
 import type { NftablesAgentClient } from '../../nftables-agent/agent-client.ts'
 import type { ClusterState } from '../../plan/planner-input.ts'
 import type { PlanHooks, PlanObserver } from '../plan-hooks.ts'
@@ -22,7 +23,7 @@ export class FeaturePlanHooks implements PlanHooks {
   readonly #agent: Agent
   readonly #clock: Clock
   readonly #features: Feature[] = []
-  #replan: (() => void) | undefined
+  readonly #replanListeners = new Listeners()
   /** Wakes `#writeFirstRules` when the next complete plan arrives. */
   #onPlanned: (() => void) | undefined
   /** Resolves when the first rules are written or the wait for them has timed out. Unset before the first plan. */
@@ -39,7 +40,7 @@ export class FeaturePlanHooks implements PlanHooks {
     this.#features.push(feature)
     feature.onReplanNeeded?.(() => {
       this.#isReplanPending = true
-      this.#replan?.()
+      this.#replanListeners.emit()
     })
   }
 
@@ -59,7 +60,7 @@ export class FeaturePlanHooks implements PlanHooks {
   }
 
   onReplanNeeded(listener: () => void): void {
-    this.#replan = listener
+    this.#replanListeners.add(listener)
   }
 
   isOpen(): boolean {
@@ -87,6 +88,6 @@ export class FeaturePlanHooks implements PlanHooks {
 
     // The speaker has discarded its plans while the gate was closed, so it must plan again to apply them.
     this.#isOpen = true
-    this.#replan?.()
+    this.#replanListeners.emit()
   }
 }

@@ -5,6 +5,7 @@
  */
 import { createFinding, type Finding } from '../../findings/finding.ts'
 import type { Clock, Timer } from '../../lib/clock.ts'
+import { Listeners } from '../../lib/listeners.ts'
 import type { Log } from '../../lib/log.ts'
 import { formatTime } from '../../lib/time-format.ts'
 import type { PlannedService } from '../announce-decision-observer.ts'
@@ -45,15 +46,15 @@ export class BootDelay {
   #timer: Timer | undefined
   #endMs = 0
   #findings: readonly Finding[] = []
-  #listener: (findings: readonly Finding[]) => void = () => {}
+  readonly #findingsListeners = new Listeners<[findings: readonly Finding[]]>()
 
   constructor(options: BootDelayOptions) {
     this.#options = options
   }
 
-  /** Sets the listener for the finding `bootDelay`, and passes it the current findings. */
+  /** Adds a listener for the finding `bootDelay`, and passes it the current findings. */
   onFindings(listener: (findings: readonly Finding[]) => void): void {
-    this.#listener = listener
+    this.#findingsListeners.add(listener)
     listener(this.#findings)
   }
 
@@ -120,6 +121,6 @@ export class BootDelay {
 
   #report(findings: readonly Finding[]): void {
     this.#findings = findings
-    this.#listener(findings)
+    this.#findingsListeners.emit(findings)
   }
 }

@@ -8,6 +8,7 @@
 
 import { createFinding, type Finding } from '../../findings/finding.ts'
 import type { Clock, Timer } from '../../lib/clock.ts'
+import { Listeners } from '../../lib/listeners.ts'
 import { decodeSpeakerMetadata } from '../../plan/members/node-meta.ts'
 import type { PlannedService } from '../announce-decision-observer.ts'
 import type { SpeakerList } from '../membership/speaker-list.ts'
@@ -33,7 +34,7 @@ export class FailbackController {
   /** Last value of the annotation metallb.io/failback, or undefined until the local Node is known. */
   #lastRequest: string | null | undefined
   #timer: Timer | undefined
-  #listener: (findings: readonly Finding[]) => void = () => {}
+  readonly #findingsListeners = new Listeners<[findings: readonly Finding[]]>()
   /** Number of memberlist resyncs in progress after a process pause. */
   #pendingResyncs = 0
   #refutedMs = -Infinity
@@ -50,11 +51,11 @@ export class FailbackController {
   }
 
   /**
-   * Sets the listener that receives the `failbackPending` finding when hold-down begins, and an empty list when it
+   * Adds a listener that receives the `failbackPending` finding when hold-down begins, and an empty list when it
    * ends.
    */
   onFindings(listener: (findings: readonly Finding[]) => void): void {
-    this.#listener = listener
+    this.#findingsListeners.add(listener)
   }
 
   /** Records whether a Service's plan leaves its address to a higher-ranked node. */
@@ -137,7 +138,7 @@ export class FailbackController {
     }
 
     const wasHeldDown = before.phase === 'heldDown'
-    if (isHeldDown !== wasHeldDown) this.#listener(isHeldDown ? [this.#buildFinding()] : [])
+    if (isHeldDown !== wasHeldDown) this.#findingsListeners.emit(isHeldDown ? [this.#buildFinding()] : [])
   }
 
   #buildFinding(): Finding {

@@ -6,6 +6,7 @@ import { getSendKey, Keyring } from '../../gossip/keyring.ts'
 import { startMemberlist } from '../../gossip/memberlist.ts'
 import type { Clock, Timer } from '../../lib/clock.ts'
 import { OperationalError } from '../../lib/errors.ts'
+import type { ShutdownStack } from '../../lib/shutdown-stack.ts'
 import type { BfdFastPath } from '../../net/bfd-fast-path.ts'
 import { lookUpNeighborMac } from '../../os/procfs.ts'
 import { decodeSpeakerMetadata } from '../../plan/members/node-meta.ts'
@@ -19,11 +20,8 @@ import type { MembershipCoordinatorOptions } from './coordinator.ts'
 import { FailbackController } from './failback.ts'
 import type { SpeakerMembershipDeps, SpeakerMembershipOptions } from './setup-options.ts'
 
-type FailureDetection = Pick<
-  MembershipCoordinatorOptions,
-  'speakerList' | 'link' | 'silentLink' | 'failback' | 'portConflicts'
-> &
-  Readonly<{ fastPath: BfdFastPath | null }>
+type FailureDetection = Pick<MembershipCoordinatorOptions, 'speakerList' | 'link' | 'failback' | 'portConflicts'> &
+  Readonly<{ silentLink: SilentLinkDetector; fastPath: BfdFastPath | null }>
 
 type SpeakerListDeps = SpeakerMembershipDeps &
   Readonly<{
@@ -37,7 +35,7 @@ type SpeakerListDeps = SpeakerMembershipDeps &
 export async function createFailureDetection(
   options: SpeakerMembershipOptions,
   deps: SpeakerMembershipDeps,
-  nodes: NodeCache,
+  { nodes, shutdown }: Readonly<{ nodes: NodeCache; shutdown: ShutdownStack }>,
 ): Promise<FailureDetection> {
   const { config, node } = options
   const { clock } = deps
@@ -60,8 +58,12 @@ export async function createFailureDetection(
     },
   )
 
+  // The memberlist closes last, because all other parts use it.
+  shutdown.add(speakerList)
+  shutdown.add(link)
+
   const failback = options.failback
-    ? new FailbackController(speakerList, { node, clock, failback: options.failback })
+    ? shutdown.add(new FailbackController(speakerList, { node, clock, failback: options.failback }))
     : null
 
   // If this node was cut off when it was declared dead, it had a real outage. Otherwise the peers may have been
@@ -72,6 +74,8 @@ export async function createFailureDetection(
   })
 
   const silentLink = new SilentLinkDetector({ ...options, link, speakerList, clock, delaysFailback: failback !== null })
+  shutdown.add(silentLink)
+
   const detection = { speakerList, link, silentLink, failback, portConflicts, fastPath }
   holdDownWhenUnplugged(detection, options, clock)
   holdDownAfterStartApart(detection)

@@ -7,6 +7,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { createFinding, type Finding } from '../../findings/finding.ts'
 import type { Clock, Timer } from '../../lib/clock.ts'
+import { Listeners } from '../../lib/listeners.ts'
 import type { Log } from '../../lib/log.ts'
 import type { ConfigModel } from '../../model/config/config-model.ts'
 import { formatList, formatNamedList } from '../../model/message-format.ts'
@@ -64,7 +65,7 @@ export class LastResortTracker {
   #bridgesWithoutCarrier: ReadonlySet<string> = new Set()
   readonly #carrierLostAtMs = new Map<string, number>()
   #findings: readonly Finding[] = []
-  #listener: (findings: readonly Finding[]) => void = () => {}
+  readonly #findingsListeners = new Listeners<[findings: readonly Finding[]]>()
 
   constructor(options: LastResortTrackerOptions) {
     this.#options = options
@@ -72,9 +73,9 @@ export class LastResortTracker {
     options.links.onChange(() => this.#updateBridges())
   }
 
-  /** Sets the listener for the findings `lastResort` and `notReadyIgnored`, and passes it the current ones. */
+  /** Adds a listener for the findings `lastResort` and `notReadyIgnored`, and passes it the current ones. */
   onFindings(listener: (findings: readonly Finding[]) => void): void {
-    this.#listener = listener
+    this.#findingsListeners.add(listener)
     listener(this.#findings)
   }
 
@@ -218,6 +219,6 @@ export class LastResortTracker {
 
     this.#findings = findings
     for (const { code, message } of findings) this.#options.log.info(message, { code })
-    this.#listener(findings)
+    this.#findingsListeners.emit(findings)
   }
 }

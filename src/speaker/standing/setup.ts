@@ -6,6 +6,7 @@
 
 import { systemClock } from '../../lib/clock.ts'
 import { generateSecureRandom } from '../../lib/secure-random.ts'
+import { ShutdownStack } from '../../lib/shutdown-stack.ts'
 import type { Node } from '../../model/node/node.ts'
 import { formatIp, parseIp } from '../../net/ip.ts'
 import { startBfdFastPath } from '../../os/bfd-fast-path.ts'
@@ -35,8 +36,9 @@ export async function createSpeakerMembership(options: SpeakerMembershipOptions)
   const deps = options.deps ?? createSystemDeps()
   const { clock, createProbe } = deps
 
+  const shutdown = new ShutdownStack()
   const nodes = new NodeCache()
-  const { fastPath, ...detection } = await createFailureDetection(options, deps, nodes)
+  const { fastPath, ...detection } = await createFailureDetection(options, deps, { nodes, shutdown })
   const { speakerList } = detection
   log.info('memberlist is configured', { event: 'memberlistConfig', details: formatMemberlistSettings(config) })
 
@@ -44,11 +46,14 @@ export async function createSpeakerMembership(options: SpeakerMembershipOptions)
     responder.heartbeat(timeoutMs)
     fastPath?.heartbeat(timeoutMs)
   })
+  shutdown.defer(() => watchdog.cancel())
 
   const address = () => selectNodeAddress(nodes.byName.get(node), config.bind.address)
   const healthCheckOptions = { clock, log, allowsAnyPort, address, ...(createProbe && { createProbe }) }
   const reannounce = (service: string) => responder.reannounceService(service)
   const health = createHealthChecks(speakerList, { ...healthCheckOptions, reannounce })
+  shutdown.add(health.checks)
+
   const linkMetadata = publishLinkMetadata(options, speakerList, clock)
 
   // A drain publishes its state first, and then keeps replying for a handover period while the peers take over.
@@ -64,6 +69,7 @@ export async function createSpeakerMembership(options: SpeakerMembershipOptions)
     // During the handover, the peers have announced this node's addresses.
     speakerList.reannouncer.request(step.drained ? 'drained' : 'undrained')
   })
+  shutdown.add(drain)
 
   // This node may now be the only one left for an address, and that failover must not wait for the drain's hold. A peer
   // that leaves gracefully still delivers, so the handover goes on if another peer remains.
@@ -75,10 +81,15 @@ export async function createSpeakerMembership(options: SpeakerMembershipOptions)
   })
 
   const rejoinHold = new RejoinHold({ ...options, ...detection, clock })
-  const lastResort = new LastResortTracker({ ...options, speakerList, clock })
-  const bootDelay = options.bootDelay ? new BootDelay({ ...options.bootDelay, ...detection, node, clock, log }) : null
-  const parts = { ...detection, lastResort, nodes, watchdog, health, linkMetadata, drain, rejoinHold, responder }
-  return new MembershipCoordinator({ ...parts, bootDelay, node, config, drainOnCordon })
+  shutdown.defer(() => rejoinHold.end())
+
+  const lastResort = shutdown.add(new LastResortTracker({ ...options, speakerList, clock }))
+  const bootDelay = options.bootDelay
+    ? shutdown.add(new BootDelay({ ...options.bootDelay, ...detection, node, clock, log }))
+    : null
+
+  const parts = { ...detection, lastResort, nodes, health, linkMetadata, drain, rejoinHold, responder }
+  return new MembershipCoordinator({ ...parts, bootDelay, node, config, drainOnCordon, shutdown })
 }
 
 /**

@@ -109,8 +109,9 @@ test('SpeakerStatusReporter closes the parts that emit Events and statuses befor
     StatusObjectCountLimiter,
   ]
   const closed: string[] = []
-  for (const part of [...producers, StatusWriteQueue])
+  for (const part of [...producers, StatusWriteQueue]) {
     t.mock.method(part.prototype, 'close', () => void closed.push(part.name))
+  }
   await reporter.stop()
 
   const firstQueue = closed.indexOf('StatusWriteQueue')

@@ -22,6 +22,7 @@ import { filterExcludedLinks, type InterfaceNamePattern, supportsArp, supportsNd
 import { awaitWithTimeout, type Clock } from '../../lib/clock.ts'
 import type { EventWrite, ObjectSource } from '../../lib/kube-object.ts'
 import type { Log } from '../../lib/log.ts'
+import { ShutdownStack } from '../../lib/shutdown-stack.ts'
 import { getNestedField } from '../../lib/unstructured.ts'
 import { getNames } from '../../model/message-format.ts'
 import type { LinkMonitor } from '../../net/links.ts'
@@ -109,6 +110,7 @@ export class SpeakerStatusReporter {
   readonly #notAnnounced: NotAnnouncedReporter
   readonly #informers: ObjectSource
   readonly #options: SpeakerStatusReporterOptions
+  readonly #shutdown = new ShutdownStack()
   readonly #versions = new ResourceVersionTracker()
   readonly #holdOff: BulkChangeStatusWriteDelay
   readonly #rateLimiter: ClusterRateLimiter
@@ -130,6 +132,8 @@ export class SpeakerStatusReporter {
       waitUntilIdle,
       apply: (service, content) => this.#sampler.set(service, content),
     })
+    this.#shutdown.add(this.#bgpUpdates)
+
     this.#rateLimiter = new ClusterRateLimiter(clock, {
       node,
       liveSpeakers,
@@ -137,11 +141,12 @@ export class SpeakerStatusReporter {
       waitUntilIdle: () => waitUntilIdle().then(() => this.#bgpUpdates.flushed()),
     })
 
-    this.#writer = this.#createWriter(withRateLimit(api, this.#rateLimiter))
-    this.#urgentWriter = this.#createWriter(api)
+    this.#writer = this.#shutdown.add(this.#createWriter(withRateLimit(api, this.#rateLimiter)))
+    this.#urgentWriter = this.#shutdown.add(this.#createWriter(api))
     this.#stateWriter = new ConfigurationStateWriter(this.#rateLimiter, (rateLimit) =>
       this.#createWriter(withRateLimit(api, rateLimit)),
     )
+    this.#shutdown.add(this.#stateWriter)
 
     this.#l2Statuses = this.#createServiceStatusReconciler(
       L2_STATUS_KIND,
@@ -152,8 +157,8 @@ export class SpeakerStatusReporter {
     this.#bgpStatuses = this.#createServiceStatusReconciler(BGP_STATUS_KIND, (service) =>
       this.#bgpAnnouncements.onAnnouncementStart(service),
     )
-    this.#sessionStates = this.#createSessionStateReconciler()
-    this.#sampler = this.#createSampler()
+    this.#sessionStates = this.#shutdown.add(this.#createSessionStateReconciler())
+    this.#sampler = this.#shutdown.add(this.#createSampler())
 
     this.state = new ConfigurationStateReporter({
       clock,
@@ -169,18 +174,18 @@ export class SpeakerStatusReporter {
       event: (event: EventWrite) => this.event(event),
       getPeerUid: (peer: string) => options.getPeerUid?.(peer),
     }
-    this.#sessions = new BgpSessionEventRecorder(peerEventOptions)
-    this.#bfdEvents = new BfdDownEventRecorder(peerEventOptions)
+    this.#sessions = this.#shutdown.add(new BgpSessionEventRecorder(peerEventOptions))
+    this.#bfdEvents = this.#shutdown.add(new BfdDownEventRecorder(peerEventOptions))
 
     const interfaces = createInterfaceGetters(options)
-    this.#notAnnounced = this.#createNotAnnouncedReporter(interfaces)
+    this.#notAnnounced = this.#shutdown.add(this.#createNotAnnouncedReporter(interfaces))
     this.#l2Announcements = new L2AnnouncementReporter({
       ...interfaces,
       node,
       event: (event) => this.event(event),
       setStatus: (service, content) => this.#l2Statuses.set(service, content),
     })
-    this.#bgpAnnouncements = this.#createBgpAnnouncementReporter()
+    this.#bgpAnnouncements = this.#shutdown.add(this.#createBgpAnnouncementReporter())
     options.links.onChange(() => this.#l2Announcements.onInterfacesChange())
 
     this.observer = this.#createObserver()
@@ -266,18 +271,7 @@ export class SpeakerStatusReporter {
 
   /** Stops all status writes and watches. */
   async stop(): Promise<void> {
-    this.#bgpAnnouncements.close()
-    this.#bgpUpdates.close()
-    this.#sampler.close()
-    this.#notAnnounced.close()
-    this.#l2Statuses.close()
-    this.#bgpStatuses.close()
-    this.#sessions.close()
-    this.#bfdEvents.close()
-    this.#sessionStates.close()
-    this.#writer.close()
-    this.#urgentWriter.close()
-    this.#stateWriter.close()
+    this.#shutdown.dispose()
     await this.#informers.stop()
   }
 
@@ -305,7 +299,7 @@ export class SpeakerStatusReporter {
     getExtraFields?: (service: string) => object,
   ): ServiceStatusReconciler<Content> {
     const { api, namespace, node, clock, log } = this.#options
-    return new ServiceStatusReconciler({
+    const reconciler = new ServiceStatusReconciler({
       node,
       rateLimiter: this.#rateLimiter,
       clock,
@@ -314,6 +308,8 @@ export class SpeakerStatusReporter {
       api: createServiceStatusClient(statusKind, { api, namespace, node, owner: () => this.#owner, getExtraFields }),
       onBegin,
     })
+
+    return this.#shutdown.add(reconciler)
   }
 
   #createSessionStateReconciler(): SessionStateReconciler {

@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Keeps the speaker's reconciler from announcing the VIP until the node can forward. */
+
+import { Listeners } from '../../../lib/listeners.ts'
 import type { PlanHooks } from '../../../speaker/plan-hooks.ts'
 
 export class StartupGate {
   #isOpen = false
-  #replan = () => {}
+  readonly #replanListeners = new Listeners()
   readonly #opened = Promise.withResolvers<void>()
 
   readonly hooks: PlanHooks = {
@@ -13,9 +15,7 @@ export class StartupGate {
     onServicePlanned() {},
     onServiceDeleted() {},
     onAllPlanned() {},
-    onReplanNeeded: (listener) => {
-      this.#replan = listener
-    },
+    onReplanNeeded: (listener) => this.#replanListeners.add(listener),
   }
 
   get isOpen(): boolean {
@@ -24,7 +24,7 @@ export class StartupGate {
 
   open(): void {
     this.#isOpen = true
-    this.#replan()
+    this.#replanListeners.emit()
     this.#opened.resolve()
   }
 }

@@ -10,6 +10,7 @@
 import { type DataPathResult, isDataPathFailure } from '../../../findings/data-path-result.ts'
 import { runInBackground } from '../../../lib/background-task.ts'
 import { awaitWithTimeout, type Clock, type Timer } from '../../../lib/clock.ts'
+import { Listeners } from '../../../lib/listeners.ts'
 import type { Log } from '../../../lib/log.ts'
 import {
   buildDataPathReport,
@@ -60,7 +61,7 @@ export class DataPathProber {
   readonly #inFlight = new Set<DataPathTarget>()
   /** The on-demand requests that wait for results, each with the function that ends its wait. */
   readonly #requests = new Map<OnDemandRequest, () => void>()
-  readonly #listeners: DataPathResultListener[] = []
+  readonly #listeners = new Listeners<Parameters<DataPathResultListener>>()
   #syncTimer: Timer | null = null
   #dispatchTimer: Timer | null = null
   /** Monotonic time of the last completed probe, or of the first target. It is null while there is nothing to probe. */
@@ -77,7 +78,7 @@ export class DataPathProber {
    * for a probe that repeats the last outcome. The arguments are valid only during the call.
    */
   listen(listener: DataPathResultListener): void {
-    this.#listeners.push(listener)
+    this.#listeners.add(listener)
   }
 
   /** Returns the current results. Later probes modify the objects. */
@@ -252,7 +253,7 @@ export class DataPathProber {
 
   #notify(previous: DataPathResult | null, current: DataPathResult | null): void {
     if (current) this.#logChange(previous, current)
-    for (const listener of this.#listeners) listener(previous, current)
+    this.#listeners.emit(previous, current)
   }
 
   /** Logs the start and the end of a failure. */

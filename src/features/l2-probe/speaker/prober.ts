@@ -7,6 +7,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { runInBackground } from '../../../lib/background-task.ts'
 import { awaitWithTimeout, type Clock, type Timer } from '../../../lib/clock.ts'
 import type { EventWrite } from '../../../lib/kube-object.ts'
+import { Listeners } from '../../../lib/listeners.ts'
 import type { Log } from '../../../lib/log.ts'
 import type { Link } from '../../../net/links.ts'
 import {
@@ -92,7 +93,8 @@ export class L2Prober {
   /** UIDs of the Services that were planned since their probe targets were last synced, by Service key. */
   readonly #planned = new Map<string, string>()
   readonly #timers = new Map<'sync' | 'probe' | 'report' | 'progress', Timer>()
-  #listener: L2ProbeListener | null = null
+  readonly #reportListeners = new Listeners<[report: L2ProbeReport]>()
+  readonly #eventListeners = new Listeners<[event: EventWrite]>()
   #lastReport: Pick<L2ProbeReport, 'failures' | 'proxyArpMessage' | 'skipped'> = {
     failures: new Map(),
     proxyArpMessage: '',
@@ -111,9 +113,10 @@ export class L2Prober {
     options.macResolver.onProxyFound(() => this.#scheduleReport())
   }
 
-  /** Sets the listener for probe reports and Events. Failures are logged even without a listener. */
+  /** Adds a listener for probe reports and Events. Failures are logged even without a listener. */
   listen(listener: L2ProbeListener): void {
-    this.#listener = listener
+    this.#reportListeners.add((report) => listener.probeReport(report))
+    this.#eventListeners.add((event) => listener.event(event))
   }
 
   /**
@@ -403,7 +406,7 @@ export class L2Prober {
     for (const [key, uid] of services) {
       const [namespace = '', name = ''] = key.split('/')
       const object = { kind: 'Service', namespace, name }
-      this.#listener?.event({ object, ...EVENTS[code], message, ...(uid !== '' && { uid }) })
+      this.#eventListeners.emit({ object, ...EVENTS[code], message, ...(uid !== '' && { uid }) })
     }
   }
 
@@ -426,14 +429,14 @@ export class L2Prober {
     if (message !== '' && this.#lastReport.proxyArpMessage === '') {
       log.warn(message, { event: 'proxyArp' })
       const object = { kind: 'Node', namespace: '', name: node }
-      this.#listener?.event({ object, uid: node, type: 'Warning', reason: 'proxyArp', message })
+      this.#eventListeners.emit({ object, uid: node, type: 'Warning', reason: 'proxyArp', message })
     }
 
     const { failures, skipped } = report
     if (skipped !== undefined && this.#lastReport.skipped === undefined) log.info(skipped, { event: 'probesSkipped' })
 
     this.#lastReport = { failures, proxyArpMessage: message, ...(skipped !== undefined && { skipped }) }
-    this.#listener?.probeReport(report)
+    this.#reportListeners.emit(report)
   }
 }
 

@@ -8,6 +8,7 @@ import { createFinding, type Finding } from '../../../findings/finding.ts'
 import type { AddressClaim } from '../../../l2/claimed-address-table.ts'
 import type { L2Responder } from '../../../l2/responder.ts'
 import type { Timer } from '../../../lib/clock.ts'
+import { Listeners } from '../../../lib/listeners.ts'
 import type { MetricRegistry } from '../../../lib/metric-registry.ts'
 import type { ConfigModel } from '../../../model/config/config-model.ts'
 import { findUnsupportedDataPlane } from '../../../net/data-plane.ts'
@@ -57,7 +58,7 @@ export class ReturnPath implements NftablesFeature {
   #unsupportedDataPlane: string | null = null
   /** The messages that have been logged about the current state, by gateway address or under `ALL_GATEWAYS`. */
   #logged: ReadonlyMap<string, string> = new Map()
-  readonly #replanListeners: (() => void)[] = []
+  readonly #replanListeners = new Listeners()
   readonly #firstResults = Promise.withResolvers<void>()
   #timer: Timer | undefined
   #isClosed = false
@@ -86,7 +87,7 @@ export class ReturnPath implements NftablesFeature {
   }
 
   onReplanNeeded(listener: () => void): void {
-    this.#replanListeners.push(listener)
+    this.#replanListeners.add(listener)
   }
 
   /** Resolves when the first probes have a result, so that a restart does not turn a working redirection off. */
@@ -212,7 +213,7 @@ export class ReturnPath implements NftablesFeature {
 
     // A change of the configuration replans all Services anyway.
     if (!isReconfigured && !isDeepStrictEqual(entriesBefore, this.#describeAddressEntries())) {
-      for (const listener of this.#replanListeners) listener()
+      this.#replanListeners.emit()
     }
 
     if (!this.#gateways.values().some(({ isPending }) => isPending)) this.#firstResults.resolve()

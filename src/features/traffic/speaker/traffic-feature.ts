@@ -3,6 +3,7 @@
 
 import { createFinding, type Finding } from '../../../findings/finding.ts'
 import type { Clock } from '../../../lib/clock.ts'
+import { Listeners } from '../../../lib/listeners.ts'
 import type { Log } from '../../../lib/log.ts'
 import type { MetricRegistry } from '../../../lib/metric-registry.ts'
 import type { ConfigModel } from '../../../model/config/config-model.ts'
@@ -36,7 +37,7 @@ export class TrafficFeature implements NftablesFeature {
   readonly #options: TrafficFeatureOptions
   readonly #totals: TrafficTotals
   readonly #poller: CounterPoller
-  readonly #replanListeners: (() => void)[] = []
+  readonly #replanListeners = new Listeners()
   /** The keys of the Services that have more than MAX_TRAFFIC_METRICS_PORTS. */
   readonly #withTooManyPorts = new Set<string>()
   #disabledReason: string | null = null
@@ -79,7 +80,7 @@ export class TrafficFeature implements NftablesFeature {
   }
 
   onReplanNeeded(listener: () => void): void {
-    this.#replanListeners.push(listener)
+    this.#replanListeners.add(listener)
   }
 
   onAgentChange(): void {
@@ -118,7 +119,7 @@ export class TrafficFeature implements NftablesFeature {
 
     this.#disabledReason = reason
     if (reason) log.warn(reason)
-    for (const listener of this.#replanListeners) listener()
+    this.#replanListeners.emit()
     this.#poller.request()
   }
 }
