@@ -8,6 +8,7 @@ import {
   buildPeerObject,
   withReplacesAnnotation,
 } from '../../test/framework/builders/model/kube-objects.ts'
+import { flushEventLoop } from '../../test/framework/fake/clock.ts'
 import { MemoryApiServer } from '../../test/framework/fake/memory-api-server.ts'
 import { waitTimerTicks } from '../../test/framework/fake/timer-ticks.ts'
 import { createSeededRandomInt } from '../../test/framework/seeded-random.ts'
@@ -644,7 +645,7 @@ test('Controller writes the release of an address before its assignment in anoth
   ]
   for (const objects of steps) {
     api.apply(...objects)
-    for (let tick = 0; tick < 50; tick++) await new Promise(setImmediate)
+    await flushEventLoop()
   }
 
   gate.resolve()
