@@ -83,6 +83,10 @@
     - value speaker.startupProbe.enabled has default=true
     - value speaker.startupProbe.failureThreshold has default=30
 
+- reason: Our Deployment keeps fewer old ReplicaSets. Helm's rollbacks do not need them.
+  differences:
+    - value controller.revisionHistoryLimit has default=10
+
 - reason: Our webhooks fail open, so that objects can be applied while no controller runs.
   differences:
     - value crds.validationFailurePolicy has default="Fail"
