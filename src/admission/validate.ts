@@ -105,8 +105,8 @@ async function validateWithLiveObjects(
   const usesReplaces = await compute(() => replacesOrIsReplaced(object, existing))
   // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- a trimmed Pod has a subset of a Pod's fields
   const pods = usesReplaces ? ((await list([PODS])) as Json<V1Pod>[]) : []
-  const metallbNodes = listUpstreamSpeakerNodes(pods)
-  const scope = { namespace, admission: { name: object.metadata.name, metallbNodes } }
+  const upstreamNodes = listUpstreamSpeakerNodes(pods)
+  const scope = { namespace, admission: { name: object.metadata.name, upstreamNodes } }
   const validate = (moreObjects: readonly KubeObject[]) =>
     scheduleSteps(compute, validateWithExistingObjects(object, existing.concat(moreObjects), scope))
 

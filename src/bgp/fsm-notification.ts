@@ -44,7 +44,7 @@ export function buildFsmErrorNotification(state: BgpState, type: BgpMessage['typ
  */
 export function buildStopNotification(session: BgpFsmState, { kind, text }: BgpStopReason): NotificationMessage | null {
   switch (kind) {
-    case 'handover':
+    case 'restart':
       return null
     case 'reconfigured': // The session returns soon, so the peer may keep our routes.
       return buildNotification(CEASE.code, CEASE.otherChange)

@@ -112,7 +112,7 @@ function generateEvent(env: FsmEnvironment, random: () => number): BgpFsmEvent {
   const events: (() => BgpFsmEvent | null)[] = [
     () => ({ type: 'start' }),
     () =>
-      random() < 0.2 ? { type: 'stop', reason: { kind: pick(['drain', 'handover', 'removed']), text: 'x' } } : null,
+      random() < 0.2 ? { type: 'stop', reason: { kind: pick(['drain', 'restart', 'removed']), text: 'x' } } : null,
     () => (random() < 0.2 ? { type: 'peerDown', reason: 'BFD', independent: random() < 0.3 } : null),
     () => (random() < 0.2 ? { type: 'peerUp' } : null),
     () => {

@@ -62,11 +62,11 @@ export type BgpFsmState = Readonly<{
 }>
 
 /**
- * Reason for deliberately stopping a BGP session. With `handover` this speaker is restarting and the peer should keep
+ * Reason for deliberately stopping a BGP session. With `restart` this speaker is restarting and the peer should keep
  * its routes, so no NOTIFICATION is sent (RFC 4724 §4).
  */
 export type BgpStopReason = Readonly<{
-  kind: 'drain' | 'removed' | 'reconfigured' | 'handover'
+  kind: 'drain' | 'removed' | 'reconfigured' | 'restart'
   /** Shutdown communication for the peer's operators (RFC 9003). Sent only if the kind of stop can carry one. */
   text: string
 }>

@@ -86,7 +86,7 @@ const STOP_MESSAGES: Readonly<Record<BgpStopReason['kind'], string>> = {
   drain: 'this node is being drained',
   removed: 'the peer was removed from the configuration',
   reconfigured: 'the peer configuration has changed',
-  handover: 'this speaker is restarting',
+  restart: 'this speaker is restarting',
 }
 
 /**

@@ -62,7 +62,7 @@ async function runRandomHistory(seed: number): Promise<void> {
   const next = await startReplica()
   await next.lead()
   await waitUntilIdle(next)
-  assert.deepEqual(readAssignments(api), before, `seed ${seed}: a leader handover changed an assignment`)
+  assert.deepEqual(readAssignments(api), before, `seed ${seed}: a leader change changed an assignment`)
   await next.controller.stop()
 }
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Tests several controller replicas against one API server, with leader handovers, pauses, crashes and late writes. */
+/** Tests several controller replicas against one API server, with leader changes, pauses, crashes and late writes. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -37,7 +37,7 @@ test('Controller on standby neither reconciles nor writes', async () => {
   assert.deepEqual([api.statusWrites, one.controller.isLeader], [[], false])
 })
 
-test('Controller writes nothing after a leader handover if all Services are up to date', async () => {
+test('Controller writes nothing after a leader change if all Services are up to date', async () => {
   const { api, one, two } = await createFixture(buildService('web'), buildService('db'))
   await one.lead()
   await one.controller.idle()

@@ -42,7 +42,7 @@ for (const { form, otherForm } of [
     assert.ok(receive(keyring, OLD[otherForm], '192.0.2.2'))
     assert.ok(!receive(keyring, NEW[otherForm]))
 
-    assert.deepEqual(keyring.listPacketKeys(PEER, { mayBeMetallb: true }), [OLD[form]])
+    assert.deepEqual(keyring.listPacketKeys(PEER, { mayBeUpstream: true }), [OLD[form]])
     assert.deepEqual(keyring.listStreamKeys(PEER), [OLD[form], OLD[otherForm]])
     assert.deepEqual(keyring.sendKey, OLD.padded)
   })
@@ -55,12 +55,12 @@ for (const { form, otherForm } of [
 
     await clock.advance(KEY_OVERLAP_MS - 1)
     assert.ok(receive(keyring, OLD[form]))
-    assert.deepEqual(keyring.listPacketKeys(PEER, { mayBeMetallb: true }), [OLD[form], NEW[form]])
+    assert.deepEqual(keyring.listPacketKeys(PEER, { mayBeUpstream: true }), [OLD[form], NEW[form]])
     assert.deepEqual(keyring.listStreamKeys(PEER)[0], OLD[form])
 
     await clock.advance(1)
     assert.ok(!receive(keyring, OLD[form]))
-    assert.deepEqual(keyring.listPacketKeys(PEER, { mayBeMetallb: true }), [NEW[form]])
+    assert.deepEqual(keyring.listPacketKeys(PEER, { mayBeUpstream: true }), [NEW[form]])
     assert.deepEqual(keyring.listStreamKeys(PEER), [NEW.padded, NEW.hashed])
   })
 }

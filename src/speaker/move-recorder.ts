@@ -22,7 +22,7 @@ import type { ClusterState } from '../plan/planner-input.ts'
 import type { SpeakerMembership } from './membership/membership.ts'
 import type { MoveStats } from './move-stats.ts'
 import type { CachedService, ServiceCache } from './service-cache.ts'
-import { computeShutdownHandoverMs } from './standing/drain.ts'
+import { computeShutdownOverlapMs } from './standing/drain.ts'
 
 /** A node that was cut off has claimed the addresses of its peers too. It needs this time to give them back. */
 const RETURN_SETTLE_MS = 2000
@@ -203,8 +203,8 @@ export class MoveRecorder {
     if (cause === 'drained' || isOrderlyFailback) return 0
 
     // A speaker keeps replying after it has left, for longer the more Services it hands over.
-    const handoverMs = computeShutdownHandoverMs(1)
-    return cause === 'speakerStopped' && silentMs <= handoverMs ? 0 : undefined
+    const overlapMs = computeShutdownOverlapMs(1)
+    return cause === 'speakerStopped' && silentMs <= overlapMs ? 0 : undefined
   }
 
   /** Records the routes of a speaker that is gone, which it could not record itself. */

@@ -33,7 +33,7 @@ export async function bench(): Promise<readonly Measurement[]> {
       threshold: null,
       note: formatRunTimes(moves),
     },
-    // A handover must not wait for failure detection, which would give a ratio of 1.
+    // A planned move must not wait for failure detection, which would give a ratio of 1.
     buildRatio(
       'failover: SIGTERM, longest time without a reply, against the p50 of a crash',
       { ms: Math.max(...sigterms), baselineMs: median(crashes.flat()) },

@@ -254,7 +254,7 @@ test('BGP graceful restart sends no NOTIFICATION, sets the R bit, and keeps rout
   const config = { ...LOCAL_SESSION_CONFIG, gracefulRestart }
   const { near, far } = await startEstablishedPair(sim, { config })
 
-  near.session.stop({ kind: 'handover', text: '' })
+  near.session.stop({ kind: 'restart', text: '' })
   await sim.clock.advance(100)
   near.process.kill()
   sim.network.kill(LOCAL_ADDRESS)
@@ -285,7 +285,7 @@ test('BGP graceful restart sends no NOTIFICATION, sets the R bit, and keeps rout
 test("BGP graceful restart keeps stale routes no longer than the peer's advertised restart time", async () => {
   const sim = new BgpSessionSimulation()
   const { near, far } = await startEstablishedPair(sim, { config: { ...LOCAL_SESSION_CONFIG, gracefulRestart } })
-  near.session.stop({ kind: 'handover', text: '' })
+  near.session.stop({ kind: 'restart', text: '' })
   await sim.clock.advance(119_000)
   assert.deepEqual(far.session.getStatus().stale, ['ipv4', 'ipv6'])
   await sim.clock.advance(2000)

@@ -247,7 +247,7 @@ test('BgpSpeaker sets the R bit only on the first session after a graceful resta
   first.speaker.configure([peerConfig])
   await sim.waitUntil(() => received.endsOfRib.length === 1, 5000, 'the router has received End-of-RIB')
   assert.deepEqual(getRestartFlags(received.session.getStatus().received), { restarting: false, notification: true })
-  const closing = first.speaker.close(() => ({ kind: 'handover', text: '' }))
+  const closing = first.speaker.close(() => ({ kind: 'restart', text: '' }))
   await sim.clock.advance(2000)
   await closing
   assert.deepEqual(

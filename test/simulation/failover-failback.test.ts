@@ -96,14 +96,14 @@ test('with manual failback, a rejoining node moves no address, but takes over wh
 test("--l2-failback has no effect while a MetalLB speaker is a member: all 150 owners match MetalLB's election", async () => {
   const cluster = new SimSpeakerCluster({ nodes: 4, services: 150 })
   await cluster.start(Array.from({ length: 3 }, () => MANUAL))
-  const legacy = await SimUpstreamSpeaker.join(cluster, 3)
+  const upstream = await SimUpstreamSpeaker.join(cluster, 3)
   await cluster.advance(3_000)
   await cluster.terminate(cluster.getNode(0))
   await cluster.restart(0, MANUAL)
   await cluster.advance(3_000)
   assert.deepEqual(
     listOwners(cluster),
-    cluster.ips.map((ip) => legacy.electOwner(ip)),
+    cluster.ips.map((ip) => upstream.electOwner(ip)),
   )
 })
 

@@ -2,7 +2,7 @@
 /** Tests that a speaker announces no address that belongs to a peer: around a loss of carrier, and during a drain. */
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
-import { HANDOVER_MS } from '../../src/speaker/standing/drain.ts'
+import { DRAIN_OVERLAP_MS } from '../../src/speaker/standing/drain.ts'
 import { BFD_MESH_CONFIG, FAST_DETECTOR, type LinkSpec, SimSpeakerCluster } from '../framework/fake/speaker-cluster.ts'
 import type { SimSpeakerNode } from '../framework/fake/speaker-node.ts'
 import { readAnnouncedAddress } from './random-faults/client-network.ts'
@@ -210,12 +210,12 @@ test('a drained node announces nothing, although its planning takes many time sl
 
   cluster.setDrained(0)
   await flapBfd(cluster)
-  await cluster.advance(HANDOVER_MS + 10_000)
+  await cluster.advance(DRAIN_OVERLAP_MS + 10_000)
 
   assert.deepEqual(announced, new Set())
 })
 
-test('a drained node announces nothing if a peer dies during the handover, and another peer remains', async (t) => {
+test('a drained node announces nothing if a peer dies during the overlap, and another peer remains', async (t) => {
   const cluster = await startQuietCluster(3)
   const announced = recordAnnouncements(cluster.getNode(0))
   slowDownPlanning(t)
@@ -229,7 +229,7 @@ test('a drained node announces nothing if a peer dies during the handover, and a
   assert.deepEqual(cluster.listOwnedAddresses(cluster.getNode(1)), cluster.ips)
 })
 
-test('a drained node announces its former addresses again if their successor dies during the handover', async () => {
+test('a drained node announces its former addresses again if their successor dies during the overlap', async () => {
   const cluster = await startQuietCluster(2)
   cluster.setDrained(0)
   await cluster.advance(500)
@@ -241,7 +241,7 @@ test('a drained node announces its former addresses again if their successor die
   assert.deepEqual(announced, new Set(cluster.ips))
 })
 
-test('a drained node keeps answering for a slow successor, although another speaker stops during the handover', async () => {
+test('a drained node keeps answering for a slow successor, although another speaker stops during the overlap', async () => {
   const cluster = await startQuietCluster(3)
   const node = cluster.getNode(0)
   const own = cluster.listOwnedAddresses(node)

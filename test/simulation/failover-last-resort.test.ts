@@ -75,11 +75,11 @@ test('speakers ignore readiness while a MetalLB speaker is a member', async () =
   const cluster = new SimSpeakerCluster({ nodes: 3, services: 12 })
   cluster.setNodeState(1, 'False')
   await cluster.start([{}, {}])
-  const legacy = await SimUpstreamSpeaker.join(cluster, 2)
+  const upstream = await SimUpstreamSpeaker.join(cluster, 2)
   await cluster.advance(3000)
   assert.deepEqual(
     listOwners(cluster),
-    cluster.ips.map((ip) => legacy.electOwner(ip)),
+    cluster.ips.map((ip) => upstream.electOwner(ip)),
   )
   assert.ok(countOwned(cluster, 1) > 0)
 })

@@ -104,16 +104,16 @@ for (const { condition, interfaces, makeIneligible } of INELIGIBILITY_CASES) {
   test(`with a node that ${condition}, MetalLB's Layer 2 election applies until the MetalLB speaker leaves`, async () => {
     const cluster = new SimSpeakerCluster({ nodes: 3, services: 12, interfaces })
     await cluster.start([{ links: buildLinks() }, { links: buildLinks() }])
-    const legacy = await SimUpstreamSpeaker.join(cluster, 2)
+    const upstream = await SimUpstreamSpeaker.join(cluster, 2)
     makeIneligible(cluster)
     await cluster.advance(DETECTOR_GRACE_MS + 1_000)
     for (const { speaker } of cluster.nodes) {
       const leaders = [...speaker.view.leaders()]
       assert.ok(leaders.some(({ leader }) => leader === 'node0'))
-      for (const { ip, leader } of leaders) assert.equal(leader, legacy.electOwner(ip))
+      for (const { ip, leader } of leaders) assert.equal(leader, upstream.electOwner(ip))
     }
-    await cluster.runUntilSettled(legacy.gossip.leave(1_000))
-    legacy.halt()
+    await cluster.runUntilSettled(upstream.gossip.leave(1_000))
+    upstream.halt()
     await cluster.advance(20)
     assertElectedAmong(cluster, ['node1'])
   })

@@ -278,13 +278,13 @@ test('ARP/NDP probes detect a split brain and report the other node and the caus
   }
 })
 
-test('ARP/NDP probes verify the addresses of a legacy MetalLB speaker and report one that it does not reply for', async () => {
+test('ARP/NDP probes verify the addresses of an upstream MetalLB speaker and report one that it does not reply for', async () => {
   const fixture = await ProbeFixture.start([{}, {}], { services: 12, nodes: 3 })
-  const legacy = await SimUpstreamSpeaker.join(fixture.cluster, 2)
-  const lost = fixture.cluster.ips.find((ip) => legacy.repliesToArp(ip))
+  const upstream = await SimUpstreamSpeaker.join(fixture.cluster, 2)
+  const lost = fixture.cluster.ips.find((ip) => upstream.repliesToArp(ip))
   fixture.externalHosts.set(
     EXTERNAL_MAC,
-    (ip) => ip === legacy.address || (ip.startsWith('10.20.') && ip !== lost && legacy.repliesToArp(ip)),
+    (ip) => ip === upstream.address || (ip.startsWith('10.20.') && ip !== lost && upstream.repliesToArp(ip)),
   )
   await fixture.cluster.advance(20_000)
   assert.deepEqual(fixture.progress, { ok: 11, failed: 1 })
@@ -294,13 +294,13 @@ test('ARP/NDP probes verify the addresses of a legacy MetalLB speaker and report
   )
 })
 
-test('ARP/NDP probes do not mistake a legacy MetalLB speaker that replies from another interface for proxy ARP', async () => {
+test('ARP/NDP probes do not mistake an upstream MetalLB speaker that replies from another interface for proxy ARP', async () => {
   const fixture = await ProbeFixture.start([{}, {}], { services: 40, nodes: 3 })
-  const legacy = await SimUpstreamSpeaker.join(fixture.cluster, 2)
-  fixture.externalHosts.set(EXTERNAL_MAC, (ip) => ip.startsWith('10.20.') && legacy.repliesToArp(ip))
+  const upstream = await SimUpstreamSpeaker.join(fixture.cluster, 2)
+  fixture.externalHosts.set(EXTERNAL_MAC, (ip) => ip.startsWith('10.20.') && upstream.repliesToArp(ip))
   await fixture.cluster.advance(60_000)
-  const legacyCount = fixture.cluster.ips.filter((ip) => legacy.repliesToArp(ip)).length
-  assert.deepEqual([fixture.eventLines, fixture.progress], [[], { ok: 40 - legacyCount, unverified: legacyCount }])
+  const upstreamCount = fixture.cluster.ips.filter((ip) => upstream.repliesToArp(ip)).length
+  assert.deepEqual([fixture.eventLines, fixture.progress], [[], { ok: 40 - upstreamCount, unverified: upstreamCount }])
 })
 
 for (const { name, count, reason } of [
@@ -310,15 +310,15 @@ for (const { name, count, reason } of [
   test(`ARP/NDP probes only note an unknown host that replies for ${name} until two minutes after MetalLB's speaker has left`, async () => {
     const fixture = await ProbeFixture.start([{}, {}], { services: 20, nodes: 3 })
     const { cluster } = fixture
-    const legacy = await SimUpstreamSpeaker.join(cluster, 2)
-    const claimed = new Set(cluster.ips.filter((ip) => !legacy.repliesToArp(ip)).slice(0, count))
+    const upstream = await SimUpstreamSpeaker.join(cluster, 2)
+    const claimed = new Set(cluster.ips.filter((ip) => !upstream.repliesToArp(ip)).slice(0, count))
     fixture.externalHosts.set(
       EXTERNAL_MAC,
-      (ip) => claimed.has(ip) || (cluster.ips.includes(ip) && legacy.repliesToArp(ip)),
+      (ip) => claimed.has(ip) || (cluster.ips.includes(ip) && upstream.repliesToArp(ip)),
     )
     await cluster.advance(180_000)
-    await cluster.runUntilSettled(legacy.gossip.leave(1000))
-    legacy.halt()
+    await cluster.runUntilSettled(upstream.gossip.leave(1000))
+    upstream.halt()
     await cluster.advance(118_000)
     assert.deepEqual([fixture.eventLines, [...fixture.noted]], [[], [EXTERNAL_MAC]])
     await cluster.advance(70_000)

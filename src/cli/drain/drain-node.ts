@@ -13,7 +13,13 @@ import { DRAIN_ANNOTATION } from '../../model/node/node.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import type { CommandContext } from '../command-context.ts'
 import { pollUntil } from '../poll.ts'
-import { type Announcement, type DrainReport, evaluateHandovers, type Handover, parseDrainReport } from './handover.ts'
+import {
+  type Announcement,
+  type DrainOutcome,
+  type DrainReport,
+  evaluateDrainOutcomes,
+  parseDrainReport,
+} from './outcomes.ts'
 import {
   listAnnouncements,
   listDeadSpeakers,
@@ -28,7 +34,7 @@ export type DrainRequest = Readonly<{
   reason: string
   /** How long to wait for the speaker's report. */
   timeoutMs: number
-  /** Limits `handovers` to one Service (`namespace/name`). The whole node is drained in any case. */
+  /** Limits `drainOutcomes` to one Service (`namespace/name`). The whole node is drained in any case. */
   service?: string
   signal: AbortSignal
 }>
@@ -39,7 +45,7 @@ export type DrainRequest = Readonly<{
  */
 export type UnconfirmedDrain = Readonly<{ outcome: 'timeout' | 'interrupted' | 'crdOutdated' }>
 export type DrainResult =
-  Readonly<{ outcome: 'drained'; report: DrainReport; handovers: readonly Handover[] }> | UnconfirmedDrain
+  Readonly<{ outcome: 'drained'; report: DrainReport; drainOutcomes: readonly DrainOutcome[] }> | UnconfirmedDrain
 
 const POLL_INTERVAL_MS = 500
 /** The other nodes announce before the drained node reports, but their status writes are rate-limited. */
@@ -135,21 +141,21 @@ export async function waitForDrain(
   // The status objects of a speaker can outlive it.
   const dead = await listDeadSpeakers(cluster)
 
-  // The drain is confirmed however this poll ends. After a timeout, some handovers are merely left as `unreported`.
-  let handovers: readonly Handover[] = []
+  // The drain is confirmed however this poll ends. After a timeout, some outcomes are merely left as `unreported`.
+  let drainOutcomes: readonly DrainOutcome[] = []
   await pollUntil({ clock, signal, ...SUCCESSOR_POLL }, async () => {
     const announcements = await listAnnouncements(cluster, { exceptNode: node, service })
     const others = announcements.filter((other) => !dead.has(other.node))
-    handovers = evaluateHandovers({ report, before, others, service })
+    drainOutcomes = evaluateDrainOutcomes({ report, before, others, service })
 
-    const isEveryHandoverKnown = handovers.every(({ outcome }) => outcome !== 'unreported')
-    if (isEveryHandoverKnown) return true
+    const isEveryOutcomeKnown = drainOutcomes.every(({ outcome }) => outcome !== 'unreported')
+    if (isEveryOutcomeKnown) return true
 
     io.showProgress('waiting for the other nodes to report their new announcements')
     return undefined
   })
 
-  return { outcome: 'drained', report, handovers }
+  return { outcome: 'drained', report, drainOutcomes }
 }
 
 /** Says why a drain is not confirmed, and what to check. */

@@ -19,8 +19,8 @@ import {
   waitForBootDelays,
   waitForDrain,
 } from './drain-node.ts'
-import { formatAnnouncement, formatDrainSummary, formatHandover } from './handover.ts'
 import { reportOpenConnections } from './open-connections.ts'
+import { formatAnnouncement, formatDrainOutcome, formatDrainSummary } from './outcomes.ts'
 import { requireNode } from './speaker-state.ts'
 
 /** The flags of `drain`. Durations are in milliseconds. */
@@ -136,7 +136,7 @@ async function approveSuccessors(
 }
 
 /**
- * Prints the handovers and the open connections, or an error if the speaker has not confirmed the drain. Returns the
+ * Prints the outcomes and the open connections, or an error if the speaker has not confirmed the drain. Returns the
  * exit status, which is 0 only if the node announces nothing.
  */
 async function reportDrain(
@@ -150,13 +150,13 @@ async function reportDrain(
     return EXIT_CODE.fatal
   }
 
-  for (const handover of result.handovers) context.io.print(formatHandover(handover))
-  context.io.print(formatDrainSummary(node, result.report, result.handovers))
+  for (const drainOutcome of result.drainOutcomes) context.io.print(formatDrainOutcome(drainOutcome))
+  context.io.print(formatDrainSummary(node, result.report, result.drainOutcomes))
 
   const connectionStatus = await reportOpenConnections(context, cluster, drain)
-  const handoverStatus = result.report.remaining === 0 ? EXIT_CODE.ok : EXIT_CODE.problemsFound
+  const drainStatus = result.report.remaining === 0 ? EXIT_CODE.ok : EXIT_CODE.problemsFound
   // The higher exit code is the more severe one.
-  return Math.max(connectionStatus, handoverStatus)
+  return Math.max(connectionStatus, drainStatus)
 }
 
 function parseSingleNode(args: readonly string[]): string {

@@ -22,7 +22,7 @@ import { OperationalError } from '../../lib/errors.ts'
 import type { Json } from '../../lib/kube-json.ts'
 import { parseConfigurationState } from '../../model/configuration-state.ts'
 import type { Cluster } from '../cluster/cluster.ts'
-import { type NodeAnnouncement, PROTOCOLS } from './handover.ts'
+import { type NodeAnnouncement, PROTOCOLS } from './outcomes.ts'
 
 /** The name of a speaker's ConfigurationState is this prefix followed by the name of its node. */
 const SPEAKER_STATE_PREFIX = 'speaker-'

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Decides from the probes and the drain whether a failover test has passed, has failed, or has shown nothing. */
 import type { TcpProbeResult } from '../../findings/tcp-probe-result.ts'
-import type { DrainReport, Handover } from '../drain/handover.ts'
+import type { DrainOutcome, DrainReport } from '../drain/outcomes.ts'
 
 /**
  * The outcome of one client's probe. `node` is null for the command of `--client`. `latestStartMs` is the latest time
@@ -14,7 +14,7 @@ export type ProbeOutcome = Readonly<
 
 export type FailoverObservations = Readonly<{
   /** What became of the tested Service's announcements on the drained node. */
-  handovers: readonly Handover[]
+  drainOutcomes: readonly DrainOutcome[]
   report: Pick<DrainReport, 'remaining' | 'listed'>
   drainStartMs: number
   outcomes: readonly ProbeOutcome[]
@@ -26,17 +26,17 @@ export type FailoverMeasurement = Readonly<
 
 /** Returns the worst result among the clients that observed the failover from outside, or why there is none. */
 export function evaluateFailover({
-  handovers,
+  drainOutcomes,
   report,
   drainStartMs,
   outcomes,
 }: FailoverObservations): FailoverMeasurement {
-  if (handovers.every(({ outcome }) => outcome === 'stays')) {
+  if (drainOutcomes.every(({ outcome }) => outcome === 'stays')) {
     return { ok: false, reason: 'the Service stayed on the drained node, so there was no failover' }
   }
 
   // An announcement is `unreported` if the drained speaker does not list it as remaining, and no other node reports it.
-  if (handovers.some(({ outcome }) => outcome === 'unreported')) {
+  if (drainOutcomes.some(({ outcome }) => outcome === 'unreported')) {
     const isListTruncated = report.remaining > report.listed.length
     if (isListTruncated) {
       return { ok: false, reason: 'no other node has reported the Service, so it may have stayed on the drained node' }
@@ -54,7 +54,9 @@ export function evaluateFailover({
   }
 
   // A node that has taken over the address no longer sees it as a client does, so its probe does not count.
-  const successors = new Set(handovers.flatMap((handover) => (handover.outcome === 'moved' ? handover.nodes : [])))
+  const successors = new Set(
+    drainOutcomes.flatMap((drainOutcome) => (drainOutcome.outcome === 'moved' ? drainOutcome.nodes : [])),
+  )
   const clients = outcomes.filter(({ node }) => node === null || !successors.has(node))
   if (clients.length === 0) {
     return {

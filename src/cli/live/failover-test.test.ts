@@ -51,29 +51,29 @@ const EVALUATION_CASES: Readonly<{ name: string; input: Partial<FailoverObservat
     },
     {
       name: 'is inconclusive if the Service stayed',
-      input: { handovers: [{ ...ANNOUNCEMENT, outcome: 'stays', reason: 'noOtherNode' }] },
+      input: { drainOutcomes: [{ ...ANNOUNCEMENT, outcome: 'stays', reason: 'noOtherNode' }] },
       expected: /stayed on the drained node/,
     },
     {
       name: "is inconclusive if the new owner is unknown and may be a client's node",
-      input: { handovers: UNREPORTED },
+      input: { drainOutcomes: UNREPORTED },
       expected: /the probing node may have taken it over/,
     },
     {
       name: 'accepts an unknown new owner with an external client',
-      input: { handovers: UNREPORTED, outcomes: [buildOutcome(null)] },
+      input: { drainOutcomes: UNREPORTED, outcomes: [buildOutcome(null)] },
       expected: 40,
     },
     {
       name: "is inconclusive if the Service may be missing from the speaker's truncated list",
-      input: { handovers: UNREPORTED, outcomes: [buildOutcome(null)], report: { remaining: 1, listed: [] } },
+      input: { drainOutcomes: UNREPORTED, outcomes: [buildOutcome(null)], report: { remaining: 1, listed: [] } },
       expected: /may have stayed/,
     },
   ]
 for (const { name, input, expected } of EVALUATION_CASES) {
   test(`evaluateFailover ${name}`, () => {
     const measurement = evaluateFailover({
-      handovers: [{ ...ANNOUNCEMENT, outcome: 'moved', nodes: ['n2'] }],
+      drainOutcomes: [{ ...ANNOUNCEMENT, outcome: 'moved', nodes: ['n2'] }],
       report: { remaining: 0, listed: [] },
       drainStartMs: 5000,
       outcomes: [buildOutcome('n3')],

@@ -21,7 +21,7 @@ import {
   requestDrain,
   undrainNode,
 } from '../drain/drain-node.ts'
-import { formatHandover } from '../drain/handover.ts'
+import { formatDrainOutcome } from '../drain/outcomes.ts'
 import { listAnnouncements, requireNode } from '../drain/speaker-state.ts'
 import { createUsageError, EXIT_CODE } from '../exit-codes-and-output.ts'
 import { joinKindAndName, parseNamespacedName, parseNodeName, SERVICE_KIND_NAMES } from '../object-arguments.ts'
@@ -238,7 +238,7 @@ async function drainTemporarily(
     const request = { node, reason: DRAIN_REASON, timeoutMs: DRAIN_TIMEOUT_MS, service: target.service, signal }
     const drain = await drainNode(context, cluster, request)
     if (drain.outcome === 'drained') {
-      for (const handover of drain.handovers) context.io.print(formatHandover(handover))
+      for (const drainOutcome of drain.drainOutcomes) context.io.print(formatDrainOutcome(drainOutcome))
     }
     return drain
   } finally {

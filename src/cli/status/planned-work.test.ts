@@ -547,9 +547,9 @@ const ON_DELETE = { updateStrategy: { type: 'OnDelete' } }
 const buildOwnerReferences = (name: string) => [{ kind: 'DaemonSet', name }]
 
 /** A speaker Pod of a take-over. `terminatingFor` and `age` are in seconds. */
-type TakeOverPod = PodOptions & Readonly<{ isMetallb?: boolean; terminatingFor?: number }>
+type TakeOverPod = PodOptions & Readonly<{ isUpstream?: boolean; terminatingFor?: number }>
 
-const OLD: TakeOverPod = { isMetallb: true }
+const OLD: TakeOverPod = { isUpstream: true }
 const NEW: TakeOverPod = {}
 
 const TAKE_OVER_CASES: readonly Readonly<{
@@ -630,7 +630,7 @@ const TAKE_OVER_CASES: readonly Readonly<{
 ]
 
 function putTakeOverSpeaker(fixture: Fixture, name: string, pod: TakeOverPod): void {
-  const labels = pod.isMetallb ? METALLB_LABELS : OUR_LABELS
+  const labels = pod.isUpstream ? METALLB_LABELS : OUR_LABELS
   const deletion = pod.terminatingFor === undefined ? {} : { deletionTimestamp: fixture.ago(pod.terminatingFor) }
   const ownerReferences = buildOwnerReferences('speaker')
   fixture.putPod(name, { ...pod, metadata: { labels, ownerReferences, ...deletion } })

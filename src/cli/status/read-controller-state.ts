@@ -20,7 +20,7 @@ import { VERSION } from '../../lib/version.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { describeMissingLeader, getClusterTimeMs, type Leader, readLeader } from '../cluster/installation.ts'
 import { requestLiveApi } from '../live/client.ts'
-import { isLeaderChanging } from './leader-handover.ts'
+import { isLeaderChanging } from './leader-change.ts'
 import type { ReadFailures } from './list-cluster-objects.ts'
 
 /** Asks for a fresh report. `service` (`namespace/name`) has its Pods checked first. `refresh` bypasses all caches. */
@@ -78,12 +78,12 @@ export async function readControllerState(
   const isLeaseKnown = failures.reasons.Lease === undefined
   const nowMs = getClusterTimeMs(cluster, clock)
   const isReportFromLeader = leader?.identity === report?.leader
-  const isHandover =
+  const isBetweenLeaders =
     isLeaseKnown && !isReportFromLeader && (await isLeaderChanging(cluster, { hasLeader: leader !== null, nowMs }))
 
-  // The author of the report is compared with the leader only once it is settled who leads. During a handover, the
+  // The author of the report is compared with the leader only once it is settled who leads. During a change, the
   // former leader's report stays valid, and a missing leader is not a problem.
-  const isLeaderSettled = isLeaseKnown && !isHandover
+  const isLeaderSettled = isLeaseKnown && !isBetweenLeaders
   const problem = checkReport(report, { nowMs, publishedMs, ...(isLeaderSettled && { leader }) })
   if (problem !== null) failures.reasons.ControllerReport ??= problem
 

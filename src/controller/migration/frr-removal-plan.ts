@@ -74,8 +74,8 @@ export function planFrrRemovalStep({
   const next = candidates.find((node) => !isReady(speakers, node)) ?? candidates[0]
   if (next !== undefined) return { type: 'exclude', node: next }
 
-  const legacyNode = [...speakers].find(([, { isMetallbTs }]) => !isMetallbTs)?.[0]
-  if (legacyNode !== undefined) return wait(`the speaker of ${legacyNode} is still MetalLB's`)
+  const upstreamNode = [...speakers].find(([, { isMetallbTs }]) => !isMetallbTs)?.[0]
+  if (upstreamNode !== undefined) return wait(`the speaker of ${upstreamNode} is still MetalLB's`)
 
   // The nodes that still run FRR have no speaker. Once all speakers are ready, the rollout is over, so these nodes will
   // not get a speaker.

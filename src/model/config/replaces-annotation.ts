@@ -31,7 +31,7 @@ export type AdmissionContext = Readonly<{
    * Nodes that run an upstream MetalLB speaker, which does not support the annotation. If there are any, nothing is
    * replaced.
    */
-  metallbNodes: readonly string[]
+  upstreamNodes: readonly string[]
 }>
 
 /**
@@ -79,8 +79,8 @@ export class ReplacementGraph {
     for (const name of this.#older.keys()) this.#older.set(name, this.#collectReplaced(name))
 
     // The original MetalLB's speakers do not support the annotation, so the webhook ignores it while they run.
-    const hasMetallbSpeakers = admission !== undefined && admission.metallbNodes.length > 0
-    if (hasMetallbSpeakers) this.#older.clear()
+    const hasUpstreamSpeakers = admission !== undefined && admission.upstreamNodes.length > 0
+    if (hasUpstreamSpeakers) this.#older.clear()
   }
 
   /** Returns each pair of a replacing and a replaced object among the parsed `items`. */
@@ -109,9 +109,9 @@ export class ReplacementGraph {
    * is admitting one of them, that object is taken to be the new one, and the sentence gives its complete annotation.
    */
   formatRemediation(names: readonly string[]): string {
-    const { name: admitted = '', metallbNodes = [] } = this.#admission ?? {}
-    if (metallbNodes.length > 0) {
-      return `The annotation ${REPLACED_OBJECTS_ANNOTATION} cannot permit this overlap while the original MetalLB's speakers run on ${formatList(metallbNodes)}.`
+    const { name: admitted = '', upstreamNodes = [] } = this.#admission ?? {}
+    if (upstreamNodes.length > 0) {
+      return `The annotation ${REPLACED_OBJECTS_ANNOTATION} cannot permit this overlap while the original MetalLB's speakers run on ${formatList(upstreamNodes)}.`
     }
 
     if (!names.includes(admitted)) {

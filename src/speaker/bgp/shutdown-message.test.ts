@@ -23,7 +23,7 @@ const makeDrainReason = (message: string): NodeDrainReason => ({ code: 'nodeBein
 
 test('chooseSessionStopReason sends no shutdown message to a graceful restart peer', () => {
   assert.deepEqual(chooseSessionStopReason(WITH_GRACEFUL_RESTART, null, CAPABLE_SESSION), {
-    kind: 'handover',
+    kind: 'restart',
     text: '',
   })
 })
@@ -33,7 +33,7 @@ test("on stopping a BGP session, the speaker chooses a drain if the peer's OPEN 
     chooseSessionStopReason(WITH_GRACEFUL_RESTART, null, makeSession({ type: 'routeRefresh' })).kind,
     'drain',
   )
-  assert.equal(chooseSessionStopReason(WITH_GRACEFUL_RESTART, null, { received: null }).kind, 'handover')
+  assert.equal(chooseSessionStopReason(WITH_GRACEFUL_RESTART, null, { received: null }).kind, 'restart')
 })
 
 test('the speaker ends a BGP session with a drain and a shutdown message if graceful restart is off or the node is leaving', () => {

@@ -22,7 +22,7 @@ export function chooseSessionStopReason(
   drainReason: NodeDrainReason | null,
   session: Pick<BgpSessionStatus, 'received'>,
 ): BgpStopReason {
-  if (gracefulRestart && drainReason === null && mayKeepRoutes(session)) return { kind: 'handover', text: '' }
+  if (gracefulRestart && drainReason === null && mayKeepRoutes(session)) return { kind: 'restart', text: '' }
   return createDrainStopReason(drainReason?.message ?? 'the speaker is stopping')
 }
 

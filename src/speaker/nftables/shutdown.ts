@@ -35,8 +35,8 @@ export async function stopFeatures(
     for (const feature of features) feature.prepareRemoval?.()
   }
 
-  // A slow API server must not delay the handover. But if this is the last agent, no later process would remove the
-  // rules. So after a timeout, a second and longer lookup runs during the handover.
+  // A slow API server must not delay the withdrawal. But if this is the last agent, no later process would remove the
+  // rules. So after a timeout, a second and longer lookup runs during the withdrawal.
   const hasTimedOut = firstAnswer === null
   const finalAnswer = hasTimedOut ? isLastAgent?.(SECOND_LOOKUP_TIMEOUT_MS) : firstAnswer
   const [isRemovingRules] = await Promise.all([finalAnswer, withdraw()])

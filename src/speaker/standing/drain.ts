@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Drains and undrains this node on Layer 2 using make-before-break, so that some node always replies to ARP/NDP. Both
- * directions pass through the same handover step, in which peers see this node as drained while it still replies. On a
+ * directions pass through the same overlap step, in which peers see this node as drained while it still replies. On a
  * drain, the peers therefore start replying before this node stops. On an undrain, this node starts replying before the
  * peers stop.
  */
@@ -9,27 +9,27 @@ import type { Clock, Timer } from '../../lib/clock.ts'
 
 /**
  * One step in draining a node's Layer 2 addresses. `drained` is the state published to the other speakers.
- * `isHandingOver` means that this node answers ARP/NDP requests regardless of that state.
+ * `isOverlapping` means that this node answers ARP/NDP requests regardless of that state.
  */
-export type Layer2DrainStep = Readonly<{ drained: boolean; isHandingOver: boolean }>
+export type Layer2DrainStep = Readonly<{ drained: boolean; isOverlapping: boolean }>
 
 /**
- * Duration of the handover step. It is long enough for gossip to reach a thousand speakers, and for one of them to take
+ * Duration of the overlap step. It is long enough for gossip to reach a thousand speakers, and for one of them to take
  * over thousands of Services.
  */
-export const HANDOVER_MS = 3000
+export const DRAIN_OVERLAP_MS = 3000
 
 /** Time in which the peers learn of an undrain, before a drain may follow it. */
 const MIN_UNDRAINED_MS = 1000
 
-const BASE_SHUTDOWN_HANDOVER_MS = 500
-const SHUTDOWN_HANDOVER_MS_PER_SERVICE = 0.5
+const BASE_SHUTDOWN_OVERLAP_MS = 500
+const SHUTDOWN_OVERLAP_MS_PER_SERVICE = 0.5
 
 /** Returns how long a stopping speaker keeps replying while its peers plan and announce this many Services. */
-export function computeShutdownHandoverMs(serviceCount: number): number {
+export function computeShutdownOverlapMs(serviceCount: number): number {
   if (serviceCount === 0) return 0
 
-  return Math.min(BASE_SHUTDOWN_HANDOVER_MS + serviceCount * SHUTDOWN_HANDOVER_MS_PER_SERVICE, HANDOVER_MS)
+  return Math.min(BASE_SHUTDOWN_OVERLAP_MS + serviceCount * SHUTDOWN_OVERLAP_MS_PER_SERVICE, DRAIN_OVERLAP_MS)
 }
 
 /** Emits the steps of a make-before-break drain or undrain of this node's Layer 2 addresses. */
@@ -37,7 +37,7 @@ export class Layer2DrainSequencer {
   readonly #clock: Clock
   readonly #onStep: (step: Layer2DrainStep) => void
   #isDrained = false
-  #isHandingOver = false
+  #isOverlapping = false
   /** Set while a drain or an undrain is in progress. */
   #timer: Timer | undefined
 
@@ -47,7 +47,7 @@ export class Layer2DrainSequencer {
   }
 
   /**
-   * Starts a drain or an undrain. The handover step is skipped unless `isAnnouncing` is set, because there is nothing
+   * Starts a drain or an undrain. The overlap step is skipped unless `isAnnouncing` is set, because there is nothing
    * to hand over.
    */
   set(isDrained: boolean, { isAnnouncing }: Readonly<{ isAnnouncing: boolean }>): void {
@@ -64,42 +64,42 @@ export class Layer2DrainSequencer {
       return
     }
     if (!isInterruptingUndrain) {
-      this.#beginHandover()
+      this.#beginOverlap()
       return
     }
 
     // This drain interrupts an undrain, during which this node has already attracted the traffic. A peer sends new
     // gratuitous ARP/NDP frames only for addresses that it has released first. The peers must therefore see this node
-    // as undrained for a moment before the handover begins.
-    this.#emit({ drained: false, isHandingOver: false })
-    this.#timer = this.#clock.after(MIN_UNDRAINED_MS, () => this.#beginHandover())
+    // as undrained for a moment before the overlap begins.
+    this.#emit({ drained: false, isOverlapping: false })
+    this.#timer = this.#clock.after(MIN_UNDRAINED_MS, () => this.#beginOverlap())
   }
 
-  #beginHandover(): void {
-    this.#timer = this.#clock.after(HANDOVER_MS, () => this.finish())
-    this.#emit({ drained: true, isHandingOver: true })
+  #beginOverlap(): void {
+    this.#timer = this.#clock.after(DRAIN_OVERLAP_MS, () => this.finish())
+    this.#emit({ drained: true, isOverlapping: true })
   }
 
-  /** Ends the drain or undrain in progress, without waiting for the rest of its handover. */
+  /** Ends the drain or undrain in progress, without waiting for the rest of its overlap. */
   finish(): void {
     this.#timer?.cancel()
     this.#timer = undefined
-    this.#emit({ drained: this.#isDrained, isHandingOver: false })
+    this.#emit({ drained: this.#isDrained, isOverlapping: false })
   }
 
   #emit(step: Layer2DrainStep): void {
-    this.#isHandingOver = step.isHandingOver
+    this.#isOverlapping = step.isOverlapping
     this.#onStep(step)
   }
 
-  /** Whether this node is to be drained, even if the handover has not begun or finished yet. */
+  /** Whether this node is to be drained, even if the overlap has not begun or finished yet. */
   get isDrained(): boolean {
     return this.#isDrained
   }
 
-  /** Whether the handover of a drain is in progress, and not that of an undrain. */
+  /** Whether the overlap of a drain is in progress, and not that of an undrain. */
   get isDraining(): boolean {
-    return this.#isDrained && this.#isHandingOver
+    return this.#isDrained && this.#isOverlapping
   }
 
   close(): void {

@@ -56,28 +56,28 @@ export async function createSpeakerMembership(options: SpeakerMembershipOptions)
 
   const linkMetadata = publishLinkMetadata(options, speakerList, clock)
 
-  // A drain publishes its state first, and then keeps replying for a handover period while the peers take over.
+  // A drain publishes its state first, and then keeps replying for an overlap while the peers take over.
   const drain: Layer2DrainSequencer = new Layer2DrainSequencer(clock, (step) => {
     // Gratuitous ARP/NDP from this node would draw the traffic back, and the new owners would not notice. The hold
     // ends in `MembershipCoordinator.onAllPlanned`.
-    const isGivingAddressesAway = step.drained && drain.isDrained // The handover of an undrain is `drained` too.
+    const isGivingAddressesAway = step.drained && drain.isDrained // The overlap of an undrain is `drained` too.
     if (isGivingAddressesAway) responder.setHold('drain', true)
 
     speakerList.publishDrainStep(step)
-    if (step.isHandingOver) return
+    if (step.isOverlapping) return
 
-    // During the handover, the peers have announced this node's addresses.
+    // During the overlap, the peers have announced this node's addresses.
     speakerList.reannouncer.request(step.drained ? 'drained' : 'undrained')
   })
   shutdown.add(drain)
 
   // This node may now be the only one left for an address, and that failover must not wait for the drain's hold. A peer
-  // that leaves gracefully still delivers, so the handover goes on if another peer remains.
+  // that leaves gracefully still delivers, so the overlap goes on if another peer remains.
   speakerList.onPeerLost((hasLeft) => {
     if (!drain.isDraining || (hasLeft && !speakerList.isAlone)) return
 
     drain.finish()
-    speakerList.reannouncer.request('handoverAborted')
+    speakerList.reannouncer.request('overlapAborted')
   })
 
   const rejoinHold = new RejoinHold({ ...options, ...detection, clock })

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Reports when a drained node has completed its handover, and which Services it keeps announcing because no other node
+ * Reports when a drained node has given its addresses away, and which Services it keeps announcing because no other node
  * can. `kubectl metallb drain` waits for this status, and matches it to its request by the value of the drain
  * annotation.
  */

@@ -232,12 +232,12 @@ test('ServiceL2Status is recreated if the watch reports its deletion before the 
   statuses.close()
 })
 
-const HANDOVER_CASES = [
+const MOVE_CASES = [
   { name: 'no other lookup is pending', earlier: [] },
   { name: 'another Service was taken over just before', earlier: ['default/a'] },
   { name: 'many Services were taken over just before', earlier: ['a', 'b', 'c', 'd', 'e'].map((name) => `x/${name}`) },
 ]
-for (const { name, earlier } of HANDOVER_CASES) {
+for (const { name, earlier } of MOVE_CASES) {
   test(`ServiceL2Status of the previous owner stays while both reply in a drain, if ${name}`, async () => {
     const [objects, clock] = [createL2Objects(), new SimClock()]
     objects.put('l2-y', 'default/web', { node: 'you', answer: ALL })

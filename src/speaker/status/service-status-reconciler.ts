@@ -17,7 +17,7 @@ import { OperationalError } from '../../lib/errors.ts'
 import { compareResourceVersions, type KubeObject, type ObjectWatchEvent } from '../../lib/kube-object.ts'
 import type { Log } from '../../lib/log.ts'
 import { WorkQueue } from '../../lib/workqueue.ts'
-import { HANDOVER_MS } from '../standing/drain.ts'
+import { DRAIN_OVERLAP_MS } from '../standing/drain.ts'
 import type { ClusterRateLimiter } from './cluster-rate-limiter.ts'
 import {
   diffServiceStatus,
@@ -62,11 +62,11 @@ const LOOKUP_DEBOUNCE_MS = 2000
 /** The only key in the lookup queue, because one run handles all the lookups that are due. */
 const ALL_LOOKUPS_KEY = 'all'
 /**
- * Time for which a new owner does not delete the objects of other nodes. During a drain's handover, the previous owner
+ * Time for which a new owner does not delete the objects of other nodes. During a drain's overlap, the previous owner
  * still announces. If its object were deleted, it would write the object again and emit an Event that looks as if the
  * Service had moved back.
  */
-const PREVIOUS_OWNER_GRACE_MS = HANDOVER_MS + 500
+const PREVIOUS_OWNER_GRACE_MS = DRAIN_OVERLAP_MS + 500
 /** Maximum number of Services that are looked up individually. Above it, all objects are listed at once. */
 const MAX_INDIVIDUAL_LOOKUPS = 4
 

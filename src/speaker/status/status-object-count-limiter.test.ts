@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { SimClock } from '../../../test/framework/fake/clock.ts'
 import { MAX_PER_NODE_BGP_STATUSES } from '../../daemon/write-rate-limits.ts'
 import { BGP_STATUS_KIND, type BgpStatusContent } from './service-status-kinds.ts'
-import { STATUS_HANDOVER_RETENTION_MS, StatusObjectCountLimiter } from './status-object-count-limiter.ts'
+import { STATUS_RETENTION_MS, StatusObjectCountLimiter } from './status-object-count-limiter.ts'
 
 const TOR: BgpStatusContent = { peers: ['tor'] }
 const SPINE: BgpStatusContent = { peers: ['spine'] }
@@ -71,7 +71,7 @@ test('a speaker keeps the ServiceBGPStatus objects that it wrote for ten minutes
   assert.deepEqual(flushStatuses(), ['a tor', 'b tor'])
   plan(SPINE, 'b')
   assert.deepEqual(flushStatuses(), ['a tor', 'b spine'])
-  await clock.advance(STATUS_HANDOVER_RETENTION_MS - 1)
+  await clock.advance(STATUS_RETENTION_MS - 1)
   assert.deepEqual(flushStatuses(), ['a tor', 'b spine'])
   await clock.advance(1)
   assert.deepEqual(flushStatuses(), ['a tor'])
@@ -80,21 +80,21 @@ test('a speaker keeps the ServiceBGPStatus objects that it wrote for ten minutes
 test("a speaker takes over a Service's status reporting from a failed node immediately, and keeps the status after that node returns", async () => {
   const { clock, reportedHere, plan, flushStatuses } = createFixture()
   plan(TOR, 'a', 'b', 'c')
-  await clock.advance(STATUS_HANDOVER_RETENTION_MS)
+  await clock.advance(STATUS_RETENTION_MS)
   reportedHere.add('b')
   plan(TOR, 'a', 'b', 'c')
   assert.deepEqual(flushStatuses(), ['a tor', 'b tor'])
   reportedHere.delete('b')
   plan(TOR, 'a', 'b', 'c')
   assert.deepEqual(flushStatuses(), ['a tor', 'b tor'])
-  await clock.advance(STATUS_HANDOVER_RETENTION_MS / 2)
+  await clock.advance(STATUS_RETENTION_MS / 2)
   reportedHere.add('b')
   plan(TOR, 'b')
-  await clock.advance(STATUS_HANDOVER_RETENTION_MS)
+  await clock.advance(STATUS_RETENTION_MS)
   assert.deepEqual(flushStatuses(), ['a tor', 'b tor'])
   reportedHere.delete('b')
   plan(TOR, 'b')
-  await clock.advance(STATUS_HANDOVER_RETENTION_MS)
+  await clock.advance(STATUS_RETENTION_MS)
   assert.deepEqual(flushStatuses(), ['a tor'])
 })
 
@@ -108,7 +108,7 @@ test('a speaker removes the ServiceBGPStatus of a withdrawn Service immediately,
 test('a speaker goes back to writing ServiceBGPStatus for all Services only when the total falls to half the limit', async () => {
   const { clock, plan, flushStatuses, shrink } = createFixture()
   plan(TOR, 'a', 'b', 'c')
-  await clock.advance(STATUS_HANDOVER_RETENTION_MS)
+  await clock.advance(STATUS_RETENTION_MS)
   assert.deepEqual(flushStatuses(), ['a tor'])
   shrink(Math.ceil((LARGE_CLUSTER_SIZE * 2) / 3))
   plan(TOR, 'a')

@@ -17,7 +17,7 @@ import { LastValueInterner, type ServiceStatusKind } from './service-status-kind
  * How long a node keeps its status object for a Service after another node becomes responsible for reporting that
  * Service. The new node may write its own object minutes later.
  */
-export const STATUS_HANDOVER_RETENTION_MS = 600_000
+export const STATUS_RETENTION_MS = 600_000
 
 export type StatusObjectCountLimiterOptions<Content> = Readonly<{
   statusKind: Pick<ServiceStatusKind<Content>, 'same'>
@@ -114,7 +114,7 @@ export class StatusObjectCountLimiter<Answer> {
       this.#published.delete(service)
       this.#decide(service)
     }
-    this.#retained.set(service, this.#options.clock.after(STATUS_HANDOVER_RETENTION_MS, end))
+    this.#retained.set(service, this.#options.clock.after(STATUS_RETENTION_MS, end))
   }
 
   #release(service: string): void {

@@ -86,7 +86,7 @@ export class FakeRevertCluster {
       for (const resource of [SERVICE_L2_STATUSES, SERVICE_BGP_STATUSES]) {
         this.api.delete(resource, { namespace, name: node })
       }
-      this.context.clock.after(POD_START_MS, () => this.startMetallbSpeaker(node))
+      this.context.clock.after(POD_START_MS, () => this.startUpstreamSpeaker(node))
     })
   }
 
@@ -114,7 +114,7 @@ export class FakeRevertCluster {
   }
 
   /** Creates the Pod and the status objects of MetalLB's speaker on a node, or updates them to the current behavior. */
-  startMetallbSpeaker(node: string): void {
+  startUpstreamSpeaker(node: string): void {
     const { configuration, announcesLayer2 } = this.behavior
     this.#putSpeaker(node, { name: `new-${node}`, generation: '2', announcesLayer2 })
 

@@ -23,7 +23,7 @@ export const FAULTS: Readonly<Record<FaultKind, Fault>> = {
     async inject(node) {
       node.signalProxy('SIGSTOP')
       await node.host.run(['nft', 'delete table ip kube-proxy; delete table ip6 kube-proxy'])
-      // An entry from a handover would route the requests to the former owner. It would never expire, because the
+      // An entry from a planned move would route the requests to the former owner. It would never expire, because the
       // client's TCP reachability confirmations (RFC 4861, section 7.3.1) also apply beyond a veth pair.
       await node.host.run(['ip', 'neigh', 'flush', 'dev', 'eth0'])
     },

@@ -25,7 +25,7 @@ const MAX_FAILOVER_MS = 2000
 const MAX_MEMBERLIST_FAILOVER_MS = 9000
 const MAX_DUAL_OWNER_MS = 2000
 /** Half of the shortest outage that a crash causes. */
-const MAX_HANDOVER_GAP_MS = 200
+const MAX_MOVE_GAP_MS = 200
 
 test('with an explicit interval, other nodes take over from a crashed speaker within 2 s, and it regains its addresses after a restart', async () => {
   const { fixture, prober, owner } = await startSpeakerCluster({ flags: [FAST_DETECTOR_FLAG] })
@@ -36,10 +36,7 @@ test('with an explicit interval, other nodes take over from a crashed speaker wi
   const restartedMs = monotonicMs()
   await fixture.start('node-1')
   await prober.waitForSoleOwner(owner)
-  assert.ok(
-    measureLongestReplyGapMs(prober, restartedMs) <= MAX_HANDOVER_GAP_MS,
-    'failback causes no gap in ARP replies',
-  )
+  assert.ok(measureLongestReplyGapMs(prober, restartedMs) <= MAX_MOVE_GAP_MS, 'failback causes no gap in ARP replies')
 })
 
 test('other nodes take over from a suspended speaker, which is the sole owner again within 2 s of resuming', async () => {
@@ -104,7 +101,7 @@ test('a speaker hands over its addresses on SIGTERM before it exits', async () =
   await prober.waitForTakeover(owner, signalledMs)
   await sleep(1000)
   const gapMs = measureLongestReplyGapMs(prober, signalledMs)
-  assert.ok(gapMs <= MAX_HANDOVER_GAP_MS, `${gapMs} ms without an ARP reply`)
+  assert.ok(gapMs <= MAX_MOVE_GAP_MS, `${gapMs} ms without an ARP reply`)
   await assertSoleOwner(prober, signalledMs, MAX_DUAL_OWNER_MS)
 })
 

@@ -104,7 +104,7 @@ for (const { name, nodeCount, events } of [
     events: [{ fault: 'agentExit', afterMs: 0, durationMs: 9000, target: OWNER, variant: 0 }],
   },
   {
-    name: 'its nftables agent has returned during the handover',
+    name: 'its nftables agent has returned during the overlap',
     nodeCount: 3,
     events: [
       { fault: 'sigstop', afterMs: 0, durationMs: 478, target: OWNER, variant: 0 },

@@ -9,7 +9,7 @@ import { AFTERMATH_MS, type Failover, type MonitorRules, type Move } from './rou
 const FAST_FAILOVER_MS = 750
 const FAILOVER_WITH_GRACE_MS = 5250
 /** A stopping speaker answers for at least this long, so its successor must have taken over by then. */
-const HANDOVER_MS = 500
+const SHUTDOWN_OVERLAP_MS = 500
 /** The rate limit of a speaker's repeated announcements. */
 const REANNOUNCE_INTERVAL_MS = 30_000
 
@@ -77,7 +77,7 @@ function listPendingFailovers(cluster: Layer2Cluster): Failover<Host>[] {
 }
 
 function getFailoverLimitMs({ state, conditions }: Host): number {
-  if (state === 'stopping') return HANDOVER_MS
+  if (state === 'stopping') return SHUTDOWN_OVERLAP_MS
 
   return conditions.forwardsConnections ? FAST_FAILOVER_MS : FAILOVER_WITH_GRACE_MS
 }

@@ -30,7 +30,7 @@ import { evaluatePolicies, mayBeFiltered } from './network-policies.ts'
 type Sources = StatusSources & ClusterFacts
 
 /** After an address has moved, one speaker may withdraw its report over a minute before another publishes one. */
-const REPORT_HANDOVER_MS = 90_000
+const REPORT_SETTLE_MS = 90_000
 
 /** Adds the results of the data path probes to the overview, together with the input of their check. */
 export async function addDataPathResults(snapshot: FullSnapshot, statusSources: StatusSources): Promise<FullSnapshot> {
@@ -146,7 +146,7 @@ function listStalledProbes(
   const speakerStates = (states ?? []).filter((state) => state.node !== '')
   const isSettledWithoutReport = (state: ConfigurationState) => {
     const writtenMs = readLastWriteMs(state)
-    const isSettled = writtenMs > 0 && nowMs - writtenMs > REPORT_HANDOVER_MS
+    const isSettled = writtenMs > 0 && nowMs - writtenMs > REPORT_SETTLE_MS
     return isSettled && parseDataPathReport(state).updatedAtMs === 0
   }
   if (recentlyStarted.length > 0 || speakerStates.length === 0) return []

@@ -81,9 +81,9 @@ export function setUpDataPathProbes(context: SpeakerContext, isEnabled: boolean)
   prober.listen((previous, current) => reporter.onChange(previous, current))
   registerDataPathMetrics(metrics, () => reporter.report)
 
-  extensions.liveEndpoints['data-path-probe'] = createDataPathProbeHandler(async (request, handoverCause) => {
-    // A request that names the cause of a handover asks for probes through the nodes that would take over.
-    if (handoverCause) return await probeSuccessors(deps, request, handoverCause)
+  extensions.liveEndpoints['data-path-probe'] = createDataPathProbeHandler(async (request, successionCause) => {
+    // A request that names the cause of a succession asks for probes through the nodes that would take over.
+    if (successionCause) return await probeSuccessors(deps, request, successionCause)
 
     // A SYN goes to a cached MAC address, so it does not show whether clients can resolve the Service's address.
     const [l2Probe, result] = await Promise.all([
@@ -268,7 +268,7 @@ function computeRevision({ uid, service, endpoints }: CachedService): number {
  * so a client cannot choose an address or a port.
  *
  * The parameter `successors` asks for probes through the nodes that would take over. Its value is the assumed cause of
- * that handover, such as `drain`.
+ * that succession, such as `drain`.
  */
 export function createDataPathProbeHandler(
   probe: (request: OnDemandDataPathRequest, cause?: HandoverCause) => Promise<OnDemandDataPathResult>,

@@ -258,7 +258,7 @@ async function denyStatusUpdates(): Promise<void> {
 }
 
 /** Stops the first controller gracefully. Returns the milliseconds until the second one became leader. */
-async function measureHandover(first: MetallbProcess, second: MetallbProcess): Promise<number> {
+async function measureLeaderChange(first: MetallbProcess, second: MetallbProcess): Promise<number> {
   const since = performance.now()
   const stopping = first.stop()
   await second.waitForLog('leading')
@@ -267,17 +267,17 @@ async function measureHandover(first: MetallbProcess, second: MetallbProcess): P
   return tookMs
 }
 
-test('a status write that the API server always denies does not delay a leader handover', async () => {
+test('a status write that the API server always denies does not delay a leader change', async () => {
   await denyStatusUpdates()
   const first = await runLeader(server.createKubeconfig('controller'), LONG_LEASE_FLAGS)
   const second = await runStandby()
   await server.client.create(buildService(DENIED_SERVICE_NAME))
   await first.waitForLog('status write failed, will be retried')
-  const tookMs = await measureHandover(first, second)
+  const tookMs = await measureLeaderChange(first, second)
   assert.ok(tookMs <= MAX_RELEASE_TAKEOVER_MS, `took over ${tookMs} ms after SIGTERM`)
 })
 
-test('stalled event writes do not delay a leader handover, and assigned addresses are kept', async () => {
+test('stalled event writes do not delay a leader change, and assigned addresses are kept', async () => {
   const slow = await startProxy()
   const first = await runLeader(slow.kubeconfig, LONG_LEASE_FLAGS)
   const second = await runStandby()
@@ -285,7 +285,7 @@ test('stalled event writes do not delay a leader handover, and assigned addresse
   for (const name of ['a', 'b', 'c', 'd', 'e', 'f']) await server.client.create(buildService(name))
   await arrived
   const held = await waitForAllAssigned(server, 8)
-  const tookMs = await measureHandover(first, second)
+  const tookMs = await measureLeaderChange(first, second)
   assert.ok(tookMs <= MAX_RELEASE_TAKEOVER_MS, `took over ${tookMs} ms after SIGTERM`)
   assert.deepEqual(await listAssignedAddresses(server), held)
 })
@@ -297,12 +297,12 @@ test('the leader completes an in-flight status write before it releases the Leas
   const sent = slow.hold(isWriteOf('web'))
   await server.client.create(buildService('web'))
   await sent
-  const handover = measureHandover(first, second)
+  const leaderChange = measureLeaderChange(first, second)
   await sleep(1000)
   const isLeading = () => second.lines.some(({ msg }) => msg === 'leading')
   assert.equal(isLeading(), false, 'the second controller is still waiting')
   slow.release()
-  await handover
+  await leaderChange
   const landed = slow.forwarded.findLastIndex(isWriteOf('web'))
   const released = slow.forwarded.findLastIndex((request) => request.startsWith('PUT') && request.includes('/leases/'))
   assert.ok(landed >= 0 && landed < released, slow.forwarded.join('\n'))

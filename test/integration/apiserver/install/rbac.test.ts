@@ -66,7 +66,7 @@ test('the controller and speaker are never denied a request and use every RBAC p
   await createServiceWithoutEndpoints()
   await createAndDeleteEachKind()
   await replaceSpeaker()
-  await handOverAndStop()
+  await stepDownAndStop()
   const mismatches = ['controller', 'speaker'].flatMap((name) => {
     const account = { name, namespace: 'metallb-system' }
     const uses = listAuditedRequests(`system:serviceaccount:metallb-system:${name}`, server.readAuditEvents())
@@ -306,7 +306,7 @@ async function replaceSpeaker(): Promise<void> {
 }
 
 /** Stops the leader, lets the standby take over, and then stops all components. */
-async function handOverAndStop(): Promise<void> {
+async function stepDownAndStop(): Promise<void> {
   const [leader, standby, speaker] = programs
   assert.ok(leader && standby && speaker)
   await leader.stop()

@@ -81,10 +81,10 @@ test("status, explain and doctor report an external host that responds for a Ser
 test("doctor only notes a claim from an unknown MAC address just after MetalLB's speaker has left the memberlist", async (t) => {
   // Like MetalLB's speaker, this member has no metadata.
   const key = deriveMemberlistKeys(Buffer.from(MEMBERLIST_SECRET)).padded
-  const legacy = await GossipMemberProcess.start(fixture.client, createScratchDirectory('legacy'), { key })
-  t.after(() => legacy.kill())
-  assert.equal(await legacy.joinAddresses('192.168.1.11', '192.168.1.12'), 2)
-  await legacy.leave()
+  const upstream = await GossipMemberProcess.start(fixture.client, createScratchDirectory('upstream'), { key })
+  t.after(() => upstream.kill())
+  assert.equal(await upstream.joinAddresses('192.168.1.11', '192.168.1.12'), 2)
+  await upstream.leave()
 
   // An unknown MAC address keeps claiming the address of a Service.
   const [address, mac] = [await fixture.createServiceOwnedBy('dmz', 'node-1'), '02:00:00:00:01:c8']

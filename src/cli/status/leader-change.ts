@@ -12,7 +12,7 @@ import { CONTROLLER_LEASE } from '../cluster/installation.ts'
  * Time that a controller gets to start and acquire the Lease. The new leader then gets the same time again to publish
  * its first report.
  */
-const HANDOVER_GRACE_MS = 20_000
+const LEADER_CHANGE_GRACE_MS = 20_000
 
 /**
  * Reports whether the leader is changing. That is the case if a controller Pod is ready or starting, and the Lease has
@@ -36,7 +36,7 @@ export async function isLeaderChanging(
 
     // A released Lease counts as expired, because its holder releases it by writing a very short duration.
     const changedMs = hasLeader ? acquiredMs : expiredMs
-    const isRecent = Math.abs(nowMs - changedMs) < HANDOVER_GRACE_MS
+    const isRecent = Math.abs(nowMs - changedMs) < LEADER_CHANGE_GRACE_MS
     if (!isRecent) return false
 
     const pods = await listObjects(cluster.api, PODS, { namespace, labelSelector: 'app=metallb,component=controller' })

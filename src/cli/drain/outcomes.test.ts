@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { evaluateHandovers, formatDrainSummary, formatHandover, parseDrainReport } from './handover.ts'
+import { evaluateDrainOutcomes, formatDrainOutcome, formatDrainSummary, parseDrainReport } from './outcomes.ts'
 
 const STAYS = 'stays, because no other node can announce it'
 const UNREPORTED = 'no other node has reported it yet'
@@ -69,24 +69,24 @@ const CASES = [
 ]
 
 for (const { name, drain, before, others, expected, summary } of CASES) {
-  test(`evaluateHandovers ${name}`, () => {
+  test(`evaluateDrainOutcomes ${name}`, () => {
     const report = parseDrainReport({ status: { drain } })
     assert.ok(report)
-    const handovers = evaluateHandovers({
+    const drainOutcomes = evaluateDrainOutcomes({
       report,
       before: parseAnnouncements(before),
       others: parseAnnouncements(others),
     })
-    assert.deepEqual(handovers.map(formatHandover), expected)
-    assert.equal(formatDrainSummary('n1', report, handovers), `node n1 is drained${summary}`)
+    assert.deepEqual(drainOutcomes.map(formatDrainOutcome), expected)
+    assert.equal(formatDrainSummary('n1', report, drainOutcomes), `node n1 is drained${summary}`)
   })
 }
 
-test('evaluateHandovers does not attribute the remaining announcement of another Service to the selected one', () => {
+test('evaluateDrainOutcomes does not attribute the remaining announcement of another Service to the selected one', () => {
   const listed = parseAnnouncements(['d/other layer2'])
   const report = { id: '', remaining: 1, listed, bgpPeers: [], memberlistDisabled: false }
   assert.deepEqual(
-    evaluateHandovers({ report, before: parseAnnouncements(['d/a layer2']), others: [], service: 'd/a' }),
+    evaluateDrainOutcomes({ report, before: parseAnnouncements(['d/a layer2']), others: [], service: 'd/a' }),
     [{ service: 'd/a', protocol: 'layer2', outcome: 'unreported' }],
   )
 })

@@ -33,14 +33,14 @@ export type DrainReport = Readonly<{
  * What became of one announcement. `unreported` means that the speaker does not list it as remaining, but no other
  * node has written a status object for it yet.
  */
-export type Handover = Announcement &
+export type DrainOutcome = Announcement &
   Readonly<
     | { outcome: 'moved'; nodes: readonly string[] }
     | { outcome: 'stays'; reason: keyof typeof STAY_REASONS }
     | { outcome: 'unreported' }
   >
 
-export type HandoverInput = Readonly<{
+export type DrainOutcomeInput = Readonly<{
   report: DrainReport
   /** The announcements of the node before the drain. */
   before: readonly Announcement[]
@@ -81,7 +81,7 @@ export function parseDrainReport(state: Readonly<{ status?: unknown }> | null): 
  * Returns the outcome of each announcement, sorted by Service and protocol. Only the speaker's report says what stays,
  * because the drained node's own status objects are deleted with a delay.
  */
-export function evaluateHandovers({ report, before, others, service }: HandoverInput): Handover[] {
+export function evaluateDrainOutcomes({ report, before, others, service }: DrainOutcomeInput): DrainOutcome[] {
   const listed = report.listed.filter((announcement) => service === undefined || announcement.service === service)
 
   // These collections are keyed by the formatted announcement, such as `default/web (layer2)`.
@@ -103,7 +103,7 @@ export function evaluateHandovers({ report, before, others, service }: HandoverI
   }
 
   const sorted = [...announcements].toSorted(([a], [b]) => (a < b ? -1 : 1))
-  return sorted.map(([key, { service: name, protocol }]): Handover => {
+  return sorted.map(([key, { service: name, protocol }]): DrainOutcome => {
     const announcement = { service: name, protocol }
     if (staying.has(key)) return { ...announcement, outcome: 'stays', reason: getStayReason(protocol, report) }
 
@@ -124,18 +124,18 @@ export function formatAnnouncement({ service, protocol }: Announcement): string 
 }
 
 /** Formats the outcome of one announcement as a line of output. */
-export function formatHandover(handover: Handover): string {
-  const subject = formatAnnouncement(handover)
-  if (handover.outcome === 'moved') return `${subject}: moved, now announced by ${formatList(handover.nodes)}`
-  if (handover.outcome === 'stays') return `${subject}: stays, because ${STAY_REASONS[handover.reason]}`
+export function formatDrainOutcome(drainOutcome: DrainOutcome): string {
+  const subject = formatAnnouncement(drainOutcome)
+  if (drainOutcome.outcome === 'moved') return `${subject}: moved, now announced by ${formatList(drainOutcome.nodes)}`
+  if (drainOutcome.outcome === 'stays') return `${subject}: stays, because ${STAY_REASONS[drainOutcome.reason]}`
   return `${subject}: no other node has reported it yet`
 }
 
 /** Summarizes a drain in one line. It counts Services, whereas `report.remaining` counts announcements. */
-export function formatDrainSummary(node: string, report: DrainReport, handovers: readonly Handover[]): string {
+export function formatDrainSummary(node: string, report: DrainReport, drainOutcomes: readonly DrainOutcome[]): string {
   if (report.remaining === 0) return `node ${node} is drained and announces nothing`
 
-  const staying = handovers.filter(({ outcome }) => outcome === 'stays')
+  const staying = drainOutcomes.filter(({ outcome }) => outcome === 'stays')
   const serviceCount = new Set(staying.map(({ service }) => service)).size
   const qualifier = staying.length < report.remaining ? 'at least ' : ''
   const summary = `node ${node} is drained, but still announces ${qualifier}${formatPluralizedCount(serviceCount, 'Service')}`
