@@ -84,7 +84,7 @@ function findDocumentedCommand(page: string, pattern: RegExp): string {
 
 const make = (target: string, variables: string) => runInShell(`${variables} make -s -C "${ROOT}" ${target}`)
 const verify = (command: string, key: string, subject: string) =>
-  runInShell(`cosign ${command} --allow-http-registry --insecure-ignore-tlog --key ${key} ${subject}`)
+  runInShell(`cosign ${command} --allow-http-registry --rekor-threshold=0 --key ${key} ${subject}`)
 const download = (...files: readonly string[]) => {
   for (const file of files) cpSync(join(RELEASE, file), join(home, file))
 }
