@@ -24,7 +24,7 @@ const FORGED_PER_PEER = 10
 const MIN_FLOOD_DATAGRAMS = 2048
 const ATTACK_MS = 4000
 /** As in attacks-gossip-tcp.long.test.ts. */
-const DRAIN_OVERLAP_MS = 2000
+const MAX_OVERLAP_MS = 2000
 /** As in failover-crash.long.test.ts. */
 const MAX_FAILOVER_MS = 2000
 
@@ -58,7 +58,7 @@ test(`a speaker joins the memberlist despite ${HALF_OPEN} half-open connections 
   await fixture.start('node-3', plan)
   const readyMs = monotonicMs()
   await sleep(ATTACK_MS)
-  await assertSoleOwner(prober, readyMs, DRAIN_OVERLAP_MS)
+  await assertSoleOwner(prober, readyMs, MAX_OVERLAP_MS)
 })
 
 test('a UDP flood with forged peer addresses moves no address and does not delay failover', async (context) => {

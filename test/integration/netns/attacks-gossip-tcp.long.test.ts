@@ -25,7 +25,7 @@ const FRAMES_AT_ONCE = 6
 const ATTACK_MS = 6000
 const MAX_CPU_MS = ATTACK_MS / 5
 /** Maximum time for which an address may have two owners during a planned move. */
-const DRAIN_OVERLAP_MS = 2000
+const MAX_OVERLAP_MS = 2000
 
 type Attack = Readonly<{ mode: 'idle' | 'frames'; count: number; from?: string }>
 
@@ -71,7 +71,7 @@ for (const { source, from } of [
     const readyMs = monotonicMs()
     const { cpuMs } = await measureResourceUsage(fixture.speaker('node-2').pid, ATTACK_MS)
     context.diagnostic(`${cpuMs} ms of CPU time in ${ATTACK_MS} ms`)
-    await assertSoleOwner(prober, readyMs, DRAIN_OVERLAP_MS)
+    await assertSoleOwner(prober, readyMs, MAX_OVERLAP_MS)
     assert.ok(normalizeCpuMs(cpuMs) < MAX_CPU_MS, `${cpuMs} ms of CPU time in ${ATTACK_MS} ms`)
   })
 }
