@@ -53,18 +53,24 @@ test('the Flux example waits as long as the upgrade guide, and follows each comm
   assert.equal(release.getIn(['spec', 'chart', 'spec', 'reconcileStrategy']), 'Revision')
 })
 
-// No test runs Flux, and ../matrix/argo-cd/ can take only the commands from the tutorial, and not these settings.
+const MIGRATION_GUIDE = 'docs/guides/migrate-from-metallb.md'
+// No test runs Flux, and ../matrix/argo-cd/ can take only the commands from the guides, and not these settings.
 const GITOPS_SETTINGS = [
-  { heading: 'With Argo CD', settings: ['prune: false'] },
-  { heading: 'With Flux', settings: ['releaseName', 'targetNamespace', 'storageNamespace', 'driftDetection'] },
+  { page: MIGRATION_GUIDE, heading: 'With Argo CD', settings: ['prune: false'] },
   {
+    page: MIGRATION_GUIDE,
+    heading: 'With Flux',
+    settings: ['releaseName', 'targetNamespace', 'storageNamespace', 'driftDetection'],
+  },
+  {
+    page: 'docs/guides/revert-to-metallb.md',
     heading: 'Roll back with Argo CD or Flux',
     settings: ['speaker.updateStrategy.type', 'OnDelete', 'upgrade.disableWait'],
   },
 ]
-for (const { heading, settings } of GITOPS_SETTINGS) {
-  test(`the migration tutorial names the settings that protect pools and routes under "${heading}"`, () => {
-    const sections = read('docs/tutorials/migrate-from-metallb.md').split(/^#+ /m)
+for (const { page, heading, settings } of GITOPS_SETTINGS) {
+  test(`${page} names the settings that protect pools and routes under "${heading}"`, () => {
+    const sections = read(page).split(/^#+ /m)
     const section = sections.find((text) => text.startsWith(`${heading}\n`))
     for (const setting of settings) assert.ok(section?.includes(`\`${setting}\``), `${setting} is missing`)
   })

@@ -291,7 +291,7 @@ export async function runHelm(admin: AdminEnvironment, helmPath: string, ...args
  * as for a release without values.
  */
 export function buildRevertCommand(admin: AdminEnvironment, version: string): readonly string[] {
-  const guide = readFileSync(join(ROOT, 'docs/tutorials/migrate-from-metallb.md'), 'utf8')
+  const guide = readFileSync(join(ROOT, 'docs/guides/revert-to-metallb.md'), 'utf8')
   const [command] = /^kubectl metallb revert-to-metallb .* -f \S+$/m.exec(guide) ?? []
   assert(command, 'the guide has no command to revert to MetalLB')
   const values = join(admin.directory, 'old-values.yaml')

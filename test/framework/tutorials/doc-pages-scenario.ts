@@ -43,7 +43,7 @@ export async function runDocPagesScenario(t: TestContext, { hasGuides }: { hasGu
   await t.test(
     'migrate-from-metallb.md verifies that the addresses are unchanged, and troubleshooting.md writes a bundle',
     async () => {
-      await getPage('tutorials/migrate-from-metallb').run('Step 1: Check your configuration', 'Step 4: Verify')
+      await getPage('tutorials/migrate-from-metallb').run('Step 1: Check your configuration', 'Step 3: Verify')
       await getPage('troubleshooting').run('Support bundle')
     },
   )

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Follows the migration tutorial with Argo CD, from the stand-in for MetalLB with frr-k8s and back, under traffic. */
+/** Follows the migration guides with Argo CD, from the stand-in for MetalLB with frr-k8s and back, under traffic. */
 import '../../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
 import { cpSync, writeFileSync } from 'node:fs'
@@ -32,11 +32,13 @@ const METALLB_CHART = 'metallb/metallb'
 let fixture: MigrationFixture
 let initialState: PreservedState
 let shell: ReaderShell
-let page: DocPageRunner
+let tutorial: DocPageRunner
+let guide: DocPageRunner
 before(async () => {
   fixture = await createMigrationFixture()
   shell = createReaderShell(fixture)
-  page = new DocPageRunner('docs/tutorials/migrate-from-metallb.md', shell)
+  tutorial = new DocPageRunner('docs/tutorials/migrate-from-metallb.md', shell)
+  guide = new DocPageRunner('docs/guides/migrate-from-metallb.md', shell)
   const chart = createUpstreamChart(fixture, VERSION)
   cpSync(chart, join(shell.directory, METALLB_CHART), { recursive: true })
   writeFileSync(join(shell.directory, 'old-values.yaml'), '')
@@ -48,7 +50,8 @@ afterEach(async (context) => {
 })
 
 test(`Argo CD migrates from MetalLB ${VERSION} one next hop at a time, keeps the addresses, and ends Synced`, async (context) => {
-  await page.run('Step 1: Check your configuration', 'If you use frr-k8s', "Keep MetalLB's permissions")
+  await tutorial.run('Step 1: Check your configuration', 'If you use frr-k8s')
+  await guide.run('Look for a LimitRange', "Keep MetalLB's permissions")
   await assertTakeOver(context, { fixture, initialState, version: VERSION }, async () => {
     await applyApplication({ helm: { valuesObject: { image: { registry: 'localhost' } } } }, { prune: false })
     await waitForSync(fixture, 'OutOfSync')
@@ -56,12 +59,13 @@ test(`Argo CD migrates from MetalLB ${VERSION} one next hop at a time, keeps the
     await handOverSessions()
     await syncWithPruning(fixture)
   })
-  await page.run('Step 4: Verify', 'Step 5: Keep the memberlist key', "Step 6: Remove MetalLB's permissions")
+  await tutorial.run('Step 3: Verify', 'Step 4: Keep the memberlist key', "Step 5: Remove MetalLB's permissions")
   await waitForSync(fixture)
 })
 
 test(`Argo CD reverts to MetalLB ${VERSION} one next hop at a time, keeps the addresses, and ends Synced`, async (context) => {
-  const [render, check, revert] = takeCommands('Roll back with Argo CD or Flux')
+  const revertGuide = new DocPageRunner('docs/guides/revert-to-metallb.md', shell)
+  const [render, check, revert] = takeCommands(revertGuide, 'Roll back with Argo CD or Flux')
   assert(render && check && revert)
   await shell.runOrFail(render.replace('OLD', VERSION))
   await shell.runOrFail(check)
@@ -86,7 +90,7 @@ async function syncMetallb(helm?: object): Promise<void> {
 }
 
 async function handOverSessions(): Promise<void> {
-  const [deleteConfiguration, listPeers] = takeCommands('Step 3: Hand over sessions from frr-k8s')
+  const [deleteConfiguration, listPeers] = takeCommands(guide, '3. Hand over sessions from frr-k8s')
   assert(deleteConfiguration && listPeers)
   for (const { name } of fixture.nodes) {
     await shell.runOrFail(deleteConfiguration.replace('NODE', name))
@@ -99,6 +103,6 @@ async function handOverSessions(): Promise<void> {
   }
 }
 
-function takeCommands(heading: string): string[] {
+function takeCommands(page: DocPageRunner, heading: string): string[] {
   return page.take(heading).flatMap((step) => (step.type === 'command' ? step.command : []))
 }
