@@ -15,7 +15,8 @@ import {
   encodeNdpFrame as encodeNdp,
   getSolicitedNodeGroup,
 } from './ndp.ts'
-import { type L2AddressConflict, L2Responder, RoundRobinPacer } from './responder.ts'
+import { type L2AddressConflict, L2Responder } from './responder.ts'
+import { RoundRobinPacer } from './round-robin-pacer.ts'
 
 const MAC = (index: number) => `02:00:00:00:00:0${index}`
 const link = (index: number, fields: Partial<Link> = {}): Link =>
@@ -288,11 +289,20 @@ const ANSWERED = [`eth1 advertisement from ${VIP6} to fe80::99`]
 const buildIpv6Link = (fields: Partial<Link> = {}) => link(1, { linkLocal: 'fe80::1', ...fields })
 
 const IN_NETWORK = { addresses: [{ address: '192.0.2.11', prefixBits: 24 }] }
+/** The first request on a fallback interface gets no reply, and makes the node look for a host that has the address. */
+const PROBE = ['eth2 request']
 const SECOND_ROUND = ['eth2 request', 'eth2 reply']
 
 test('L2Responder announces each address of a dual-stack Service only in its own network', async () => {
-  const ipv6Link = link(2, { linkLocal: 'fe80::2', addresses: [{ address: '2001:db8::11', prefixBits: 64 }] })
-  const { responder, sent, sendArpRequest, sendSolicitation, nextTick } = setUp([buildIpv6Link(IN_NETWORK), ipv6Link])
+  const ipv6Link = link(2, {
+    linkLocal: 'fe80::2',
+    addresses: [
+      { address: '2001:db8::11', prefixBits: 64 },
+      { address: '203.0.113.11', prefixBits: 24 },
+    ],
+  })
+  const ipv4Link = buildIpv6Link({ addresses: [...IN_NETWORK.addresses, { address: 'fd00::11', prefixBits: 64 }] })
+  const { responder, sent, sendArpRequest, sendSolicitation, nextTick } = setUp([ipv4Link, ipv6Link])
 
   responder.set('ns/s', [buildClaim(), buildClaim('all', VIP6)])
   await nextTick()
@@ -339,7 +349,7 @@ for (const { name, remaining } of [
   { name: 'is set down', remaining: [link(1, { up: false, carrier: false })] },
   { name: 'vanishes', remaining: [] },
 ]) {
-  test(`L2Responder uses no other interface while the one in the network ${name}`, async () => {
+  test(`L2Responder announces on no other interface while the one in the network ${name}`, async () => {
     const { responder, links, sent, sendArpRequest, nextTick, clock } = setUp([link(1, IN_NETWORK), link(2)])
     links.replace([...remaining, link(2)])
 
@@ -347,7 +357,7 @@ for (const { name, remaining } of [
     await nextTick()
     clock.advance(9000)
     const otherFrames = sent().filter((frame) => !ROUND.includes(frame))
-    assert.deepEqual([otherFrames, sendArpRequest(2)], [[], []])
+    assert.deepEqual([otherFrames, sendArpRequest(2)], [[], PROBE])
 
     links.replace([link(1, IN_NETWORK), link(2)])
     await nextTick()
@@ -381,7 +391,7 @@ test('L2Responder stops announcing on the other interfaces when the first lease 
   clock.advance(9000)
 
   assert.deepEqual(new Set(sent()), new Set(ROUND))
-  assert.deepEqual(sendArpRequest(2), [])
+  assert.deepEqual(sendArpRequest(2), PROBE)
 })
 
 test('L2Responder replies to neighbor solicitations for an IPv6 claim and sends five unsolicited advertisements', async () => {

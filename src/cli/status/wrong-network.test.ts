@@ -9,7 +9,9 @@ import { createDiagnosedCluster, readClusterStatus } from '../../../test/framewo
 import { needsAttention } from '../../findings/finding.ts'
 import { CONFIGURATION_STATES, IP_ADDRESS_POOLS, NODES, PODS } from '../../kube/api-resources.ts'
 import { parseCidr } from '../../net/prefix.ts'
+import { runDoctor } from '../doctor.ts'
 import { runExplain } from '../explain/main.ts'
+import { runStatus } from './main.ts'
 
 const OUTSIDE = {
   conditions: [{ type: 'metallb.io/poolOutsideNetworks', status: 'True' }],
@@ -85,4 +87,18 @@ test('status advises nodeSelectors for a pool outside the networks of a node onl
 
   assert.deepEqual(await listAdvising(INSIDE), ['announcedOutsideNetwork', 'poolOutsideNetworks'])
   assert.deepEqual(await listAdvising(OUTSIDE), [])
+})
+
+test('status and doctor show the note about a fallback interface, and exit with 0', async () => {
+  const message = 'On eth1, Layer 2 addresses are not announced.'
+  const report = { ...INSIDE, conditions: [{ type: 'metallb.io/fallbackInterface', status: 'True', message }] }
+
+  for (const runCommand of [runStatus, runDoctor]) {
+    const context = createCluster(report, INSIDE)
+
+    const exitStatus = await context.run(() => runCommand(context, { output: 'table' }))
+
+    assert.match(context.stdout, /Note: .*On eth1/s)
+    assert.equal(exitStatus, 0, context.stdout)
+  }
 })

@@ -10,7 +10,7 @@ test('buildLinkMetadata reports the network of an on-link route, so that a node 
   const { networks } = buildLinkMetadata(
     new Map([['eth0', link]]),
     { interfaceNames: new Set(), pools: [] },
-    { findUnusable: () => [] },
+    { findUnusable: () => [], networks: [] },
   )
   assert.deepEqual(networks.map(formatCidr), ['fd00::/64'])
 })

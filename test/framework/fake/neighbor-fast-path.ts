@@ -30,9 +30,15 @@ import {
 import { SimClock } from './clock.ts'
 import { SimWatchdog } from './watchdog.ts'
 
-type Address = { reach: LinkSelection; requests: number; replies: number }
+type Address = { reach: LinkSelection; fallbackLinks: readonly number[]; requests: number; replies: number }
 /** Result of processing a frame: the reply or the drop reason, and the address that the sender claims. */
-type FrameResult<Drop> = Readonly<{ drop?: Drop; reply?: Uint8Array; claimed?: Readonly<{ ip: string; mac: string }> }>
+type FrameResult<Drop> = Readonly<{
+  drop?: Drop
+  reply?: Uint8Array
+  claimed?: Readonly<{ ip: string; mac: string }>
+  /** The address of a valid request that gets no reply. */
+  requested?: string
+}>
 
 const ARP_ZERO = { operation: 0, destination: 0, notAnnounced: 0, notOnInterface: 0, malformed: 0, suspended: 0 }
 const ALL_NODES = { destination: '33:33:00:00:00:01', destinationIp: 'ff02::1' } as const
@@ -98,12 +104,12 @@ export class SimNeighborFastPath implements NeighborFastPath {
   }
 
   update(changes: readonly ResponderAddressUpdate[]): void {
-    for (const { ip, links } of changes) {
+    for (const { ip, links, fallbackLinks = [] } of changes) {
       if (links === null) {
         this.#addresses.delete(ip)
       } else {
         const counters = this.#addresses.get(ip) ?? { requests: 0, replies: 0 }
-        this.#addresses.set(ip, { ...counters, reach: links })
+        this.#addresses.set(ip, { ...counters, reach: links, fallbackLinks })
       }
     }
   }
@@ -164,13 +170,13 @@ export class SimNeighborFastPath implements NeighborFastPath {
   receive(index: number, bytes: Uint8Array): void {
     const arp = this.#attached.arp.get(index)
     if (arp && this.#passesArpFilter(bytes)) {
-      const drop = this.#serve(arp, () => this.#evaluateArp(arp, bytes))
+      const drop = this.#serve(arp, bytes, () => this.#evaluateArp(arp, bytes))
       if (drop) this.#drops.arp[drop]++
     }
 
     const ndp = this.#attached.ndp.get(index)
     if (ndp && this.#passesNdpFilter(bytes)) {
-      const drop = this.#serve(ndp, () => this.#evaluateNdp(ndp, bytes))
+      const drop = this.#serve(ndp, bytes, () => this.#evaluateNdp(ndp, bytes))
       if (drop) this.#drops.ndp[drop]++
     }
   }
@@ -179,11 +185,14 @@ export class SimNeighborFastPath implements NeighborFastPath {
     return this.#suspended || this.#watchdog.overdueMs > 0
   }
 
-  #serve<Drop>(link: Link, evaluate: () => FrameResult<Drop>): Drop | 'suspended' | undefined {
+  #serve<Drop>(link: Link, bytes: Uint8Array, evaluate: () => FrameResult<Drop>): Drop | 'suspended' | undefined {
     if (this.#isReplaced || this.#watchdog.overdueMs > 0) return 'suspended'
 
-    const { drop, reply, claimed } = evaluate()
+    const { drop, reply, claimed, requested } = evaluate()
     if (reply) this.sent.push({ index: link.index, frame: reply })
+
+    const isFallback = (ip = '') => this.#addresses.get(ip)?.fallbackLinks.includes(link.index)
+    if (isFallback(requested) || isFallback(claimed?.ip)) this.#listener?.onFallbackFrame?.(link.index, bytes)
 
     if (claimed && this.#isAnnouncedOn(claimed.ip, link) && !this.#isLocalMac(claimed.mac)) {
       if (this.#suspended) this.#isReplaced = true
@@ -214,8 +223,9 @@ export class SimNeighborFastPath implements NeighborFastPath {
     if (frame.operation !== 'request') return { drop: 'operation', claimed }
     if (frame.destination !== BROADCAST_MAC && frame.destination !== link.mac) return { drop: 'destination', claimed }
 
-    const drop = this.#countRequest(formatIpv4(frame.targetIp), link, frame)
-    return drop ? { drop, claimed } : { reply: buildArpReplyCached(link, frame), claimed }
+    const requested = formatIpv4(frame.targetIp)
+    const drop = this.#countRequest(requested, link, frame)
+    return drop ? { drop, claimed, requested } : { reply: buildArpReplyCached(link, frame), claimed }
   }
 
   #passesNdpFilter(bytes: Uint8Array): boolean {
@@ -254,7 +264,9 @@ export class SimNeighborFastPath implements NeighborFastPath {
     if (!isAddressedToLink(frame, link)) return { drop: 'destination', claimed }
 
     const drop = this.#countRequest(frame.target, link, frame)
-    return drop ? { drop, claimed } : { reply: buildNeighborAdvertisement(link, frame), claimed }
+    return drop
+      ? { drop, claimed, requested: frame.target }
+      : { reply: buildNeighborAdvertisement(link, frame), claimed }
   }
 
   /** Counts a request and its reply, or returns the reason why it gets no reply. */

@@ -35,6 +35,9 @@ runLocalIpBatch([
   'route add 10.2.0.0/24 via inet6 fe80::1 dev lan',
   'route add 10.8.0.0/24 dev vpn',
   'route add 10.244.0.5 dev far',
+  'route add fd00:244::5 dev far',
+  'route add 10.6.0.0/24 dev far',
+  'route add 2001:db8:6::/64 dev far',
   'route add 10.3.0.0/24 dev lan table 100',
   'rule add from 10.5.0.11 table 100',
 ])
@@ -78,9 +81,16 @@ for (const { title, to, from, expected } of ROUTES) {
   })
 }
 
-test('the connected networks of a node are its on-link routes, except tunnel, Pod and link-local prefixes', () => {
+test('the connected networks of a node are its on-link routes, also on a link without an address, except tunnel, Pod and link-local prefixes', () => {
   const networks = listAttachedNetworks(links.list().filter(({ name }) => name !== 'lo')).map(formatCidr)
-  assert.deepEqual(networks.toSorted(), ['10.0.0.0/24', '10.3.0.0/24', '10.5.0.0/24', '2001:db8::/64'])
+  assert.deepEqual(networks.toSorted(), [
+    '10.0.0.0/24',
+    '10.3.0.0/24',
+    '10.5.0.0/24',
+    '10.6.0.0/24',
+    '2001:db8:6::/64',
+    '2001:db8::/64',
+  ])
 })
 
 test('on-link detection follows the routing table instead of the address prefixes', async () => {
