@@ -4,7 +4,10 @@
  * only within their subnet.
  */
 import { ADDRESS_BITS, type Ip, type IpFamily } from '../net/ip.ts'
-import type { Cidr } from '../net/prefix.ts'
+import { type Cidr, isIpInCidrPrefix } from '../net/prefix.ts'
+
+/** Two networks that a node has on different interfaces. The addresses of `inner` are not on the link of `outer`. */
+export type NestedNetwork = Readonly<{ inner: Cidr; outer: Cidr }>
 
 /** The nodes that have an address in each subnet, keyed by the number of host bits and then by the network bits. */
 type SubnetTable = Map<bigint, Map<bigint, Set<string>>>
@@ -73,13 +76,18 @@ export class NodeSubnetIndex {
 
   /**
    * Returns a predicate that reports whether one of a node's subnets contains the address. It costs one lookup per
-   * prefix length in use.
+   * prefix length in use. If the address is in one of the `nested` networks, a subnet must be narrower than the
+   * outer one.
    */
-  createContainsPredicate({ family, bits }: Ip): (node: string) => boolean {
+  createContainsPredicate(ip: Ip, nested: readonly NestedNetwork[] = []): (node: string) => boolean {
+    const { family, bits } = ip
+    const outerBits = nested.flatMap(({ inner, outer }) => (isIpInCidrPrefix(inner, ip) ? outer.prefixBits : []))
+    const outerHostBits = ADDRESS_BITS[family] - Math.max(-1, ...outerBits)
+
     const found: ReadonlySet<string>[] = []
     for (const [hostBits, byPrefix] of this.#tables[family]) {
       const nodes = byPrefix.get(bits >> hostBits)
-      if (nodes) found.push(nodes)
+      if (nodes && hostBits < outerHostBits) found.push(nodes)
     }
     return (node) => found.some((nodes) => nodes.has(node)) || !this.#knownNodes.has(node)
   }

@@ -66,7 +66,7 @@ function selectProberNode({ ip, owner }: L2ProbeTarget, { clusterState, dependsO
  */
 function isAmongFirstTwo(text: string, { clusterState, node, dependsOn }: PlanContext): boolean {
   const ip = parseIp(text)
-  const isInSubnet = ip && clusterState.networks?.createContainsPredicate(ip)
+  const isInSubnet = ip && clusterState.networks?.createContainsPredicate(ip, clusterState.rules.nestedNetworks)
   if (!ip || !isInSubnet?.(node)) return false
 
   const outranksThisNode = createOutranksPredicate(node, { ads: [], ip: formatIp(ip) })
@@ -89,7 +89,7 @@ function isOffSubnetOwner(
   return isOffSubnet && planL2(service, endpoints, context).announce
 }
 
-function createSubnetPredicate(text: string, { networks }: ClusterState): (node: string) => boolean {
+function createSubnetPredicate(text: string, { networks, rules }: ClusterState): (node: string) => boolean {
   const ip = parseIp(text)
-  return (ip && networks?.createContainsPredicate(ip)) ?? (() => false)
+  return (ip && networks?.createContainsPredicate(ip, rules.nestedNetworks)) ?? (() => false)
 }

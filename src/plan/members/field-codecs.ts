@@ -5,6 +5,7 @@ import { ADDRESS_BITS } from '../../net/ip.ts'
 import { decodeIpFromBytes, encodeIpToBytes } from '../../net/ip-bytes.ts'
 import { decodeHex, encodeHex, formatMac, parseMac } from '../../net/mac-and-hex.ts'
 import { type Cidr, maskIp } from '../../net/prefix.ts'
+import type { NestedNetwork } from '../node-subnet-index.ts'
 import { decodeForwardingMetadata, encodeForwardingMetadata, type ForwardingMetadata } from './forwarding-metadata.ts'
 import {
   decodeHealthCheckResults,
@@ -150,6 +151,18 @@ export const NETWORKS: Codec<readonly Cidr[]> = {
   encode: (networks) => networks.map(encodeNetwork),
   decode: (bytes) => decodeNetworks(bytes.subarray(0, MAX_NETWORK_BYTES)),
 }
+
+/** Each: the inner network · the outer network, both as in `NETWORKS`. */
+export const NESTED_NETWORKS = makeOptional<readonly NestedNetwork[]>({
+  encode: (nested) => nested.map(({ inner, outer }) => [...encodeNetwork(inner), ...encodeNetwork(outer)]),
+  decode(bytes) {
+    const networks = NETWORKS.decode(bytes)
+    return networks.flatMap((outer, at) => {
+      const inner = networks[at - 1]
+      return inner && at % 2 === 1 ? { inner, outer } : []
+    })
+  },
+})
 
 /**
  * Each: u8 index in `UNUSABLE_INTERFACE_REASONS`, plus 128 for NDP, plus 64 if no interface is usable · the names of the

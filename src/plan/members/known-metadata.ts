@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Defines what the planner knows about the speakers, and how it plans for an assumed state of them. */
+
+import type { NestedNetwork } from '../node-subnet-index.ts'
 import type { ForwardingMetadata } from './forwarding-metadata.ts'
 import { ELECTION_VERSION, type VisibleMetadata } from './node-meta.ts'
 
@@ -29,6 +31,8 @@ export type ElectionRules = Readonly<{
   prefersReady: boolean
   /** Whether a returning node waits before it takes its addresses back (--l2-failback). */
   delaysFailback: boolean
+  /** The nested networks that any member knows of. Absent if there are none. */
+  nestedNetworks?: readonly NestedNetwork[]
 }>
 
 /** The rules among speakers of this release that run with the default flags. */
