@@ -129,6 +129,7 @@ const ENTRIES = {
   failbackPending: { severity: 'note', allowedCommand: /^kubectl metallb failback \w[\w.-]*$/ },
   bootDelay: { severity: 'note' },
   lastResort: { severity: 'note' },
+  fallbackInterface: { severity: 'note' },
   unidentifiedResponder: { severity: 'note' },
   notReadyIgnored: { severity: 'note' },
 

@@ -18,9 +18,13 @@ export type LinkSelection = 'all' | readonly number[]
 
 /**
  * Sets the interfaces on which the responder replies for an IP address, given in canonical text form. Null withdraws
- * the address.
+ * the address. On `fallbackLinks`, the frames that concern the address go to `onFallbackFrame` and get no reply.
  */
-export type ResponderAddressUpdate = Readonly<{ ip: string; links: LinkSelection | null }>
+export type ResponderAddressUpdate = Readonly<{
+  ip: string
+  links: LinkSelection | null
+  fallbackLinks?: readonly number[]
+}>
 
 export const ARP_DROP_REASONS = [
   'operation',
@@ -81,6 +85,11 @@ export type NeighborFastPathListener = Readonly<{
   onSuspended(pausedMs: number): void
   /** Called when another host claims an announced address. Calls are rate limited. */
   onConflict(conflict: NeighborAddressConflict): void
+  /**
+   * Called with a valid frame that requests or uses an address on one of its `fallbackLinks`. Calls are rate limited
+   * for each interface.
+   */
+  onFallbackFrame?(index: number, frame: Uint8Array): void
 }>
 
 /** An interface, by index, together with the protocol (ARP or NDP) that is served on it. */

@@ -16,7 +16,7 @@ export type NativeHandle = { readonly [handle]: true }
 export type NativeAddon = Readonly<{
   neighborOpen(
     pauseMs: number,
-    listener: (kind: number, pausedMs: number, key: Uint8Array, index: number, mac: Uint8Array) => void,
+    listener: (kind: number, pausedMs: number, bytes: Uint8Array, index: number, mac: Uint8Array) => void,
   ): NativeHandle | number
   neighborAttach(fastPath: NativeHandle, protocol: number, index: number, mac: Uint8Array, filter: Uint8Array): number
   /** Detaches an interface from the fast path and returns its descriptor, which the caller must close. */

@@ -120,8 +120,9 @@ export class NdpMulticastGroups {
   }
 }
 
+/** A fallback link, whose index is negated, must receive the solicitations too. */
 function includesLink(links: LinkSelection | null, index: number): boolean {
-  return links === 'all' || (links?.includes(index) ?? false)
+  return links === 'all' || (links?.some((entry) => Math.abs(entry) === index) ?? false)
 }
 
 /** The multicast memberships of one link. A group is identified by the last three bytes of its address, as a number. */

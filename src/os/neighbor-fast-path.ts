@@ -29,6 +29,7 @@ const { ECANCELED } = constants.errno
 /** Event kinds of the native neighbor thread. The values must match its C enum. */
 const EVENT_SUSPENDED = 0
 const EVENT_LINK_DOWN = 2
+const EVENT_FALLBACK_FRAME = 3
 
 /**
  * Starts the native thread that replies to ARP and NDP. A process pause longer than `pauseMs` suspends it
@@ -46,10 +47,11 @@ class LinuxNeighborFastPath implements NeighborFastPath {
   #listener: NeighborFastPathListener | undefined
 
   constructor(pauseMs: number) {
-    const opened = this.#native.neighborOpen(pauseMs, (kind, pausedMs, key, index, mac) => {
+    const opened = this.#native.neighborOpen(pauseMs, (kind, pausedMs, bytes, index, mac) => {
       if (kind === EVENT_SUSPENDED) this.#listener?.onSuspended(pausedMs)
       else if (kind === EVENT_LINK_DOWN) this.#groups.renew(index)
-      else this.#listener?.onConflict({ ip: formatIpFromWireBytes(key), index, mac: formatMac(mac) })
+      else if (kind === EVENT_FALLBACK_FRAME) this.#listener?.onFallbackFrame?.(index, bytes)
+      else this.#listener?.onConflict({ ip: formatIpFromWireBytes(bytes), index, mac: formatMac(mac) })
     })
     if (typeof opened === 'number') throw createSystemError(opened, 'open a packet socket')
     this.#handle = opened
@@ -85,7 +87,9 @@ class LinuxNeighborFastPath implements NeighborFastPath {
     const changedSyncers = new Set<NativeResponderTableSyncer>()
     const groupChanges: Readonly<{ key: Uint8Array; before: LinkSelection | null; after: LinkSelection | null }>[] = []
 
-    for (const { ip, links } of changes) {
+    for (const change of changes) {
+      const { ip } = change
+      const links = listTableLinks(change)
       const protocol = getNeighborProtocol(ip)
       const syncer = this.#protocols[protocol]
       const key = parseIpToWireBytes(ip)
@@ -134,6 +138,12 @@ class LinuxNeighborFastPath implements NeighborFastPath {
     this.#groups.close()
     this.#native.neighborClose(this.#handle)
   }
+}
+
+/** Returns the links of an address as the native table has them, in which the index of a fallback link is negated. */
+function listTableLinks({ links, fallbackLinks = [] }: ResponderAddressUpdate): LinkSelection | null {
+  if (links === null || links === 'all') return links
+  return [...links, ...fallbackLinks.map((index) => -index)]
 }
 
 /** Returns the drop counters by name. The native codes start at 1 and follow the order of `names`. */

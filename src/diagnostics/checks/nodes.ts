@@ -53,7 +53,7 @@ export const NODE_CHECKS: readonly DoctorCheck[] = [
   createSpeakerCheck({
     group: 'nodes',
     subject: 'Link state and CAP_NET_RAW for Layer 2',
-    codes: ['noCarrier', 'layer2Disabled'],
+    codes: ['noCarrier', 'layer2Disabled', 'fallbackInterface'],
     explainUnused: explainLayer2Unused,
   }),
   createSpeakerCheck({

@@ -11,20 +11,24 @@
 #include "packet-socket.h"
 
 #define FAST_PATH_KEY_BYTES 16 /* size of the longest address */
+#define FAST_PATH_EVENT_BYTES 128 /* exceeds an ARP or NDP frame with the usual options */
 
 /* The values must match src/os/native-responder-table-sync.ts. */
 enum fast_path_protocol { FAST_PATH_ARP, FAST_PATH_NDP, FAST_PATH_PROTOCOLS };
 
-/* FAST_PATH_LINK_DOWN: an attached link went down or was deleted. It may be back, without its multicast memberships. */
-enum fast_path_event_kind { FAST_PATH_SUSPENDED, FAST_PATH_CONFLICT, FAST_PATH_LINK_DOWN };
+/*
+ * FAST_PATH_LINK_DOWN: an attached link went down or was deleted. It may be back, without its multicast memberships.
+ * FAST_PATH_FALLBACK_FRAME: a frame requests or uses an address on one of its fallback interfaces.
+ */
+enum fast_path_event_kind { FAST_PATH_SUSPENDED, FAST_PATH_CONFLICT, FAST_PATH_LINK_DOWN, FAST_PATH_FALLBACK_FRAME };
 
 struct fast_path_event {
   enum fast_path_event_kind kind;
   uint64_t paused_ms; /* SUSPENDED only */
   uint64_t pause; /* SUSPENDED: number of the pause, for fast_path_confirm */
-  uint8_t key[FAST_PATH_KEY_BYTES]; /* CONFLICT: the address */
-  size_t key_bytes;
-  int32_t ifindex; /* CONFLICT and LINK_DOWN */
+  uint8_t bytes[FAST_PATH_EVENT_BYTES]; /* CONFLICT: the address; FALLBACK_FRAME: the frame */
+  size_t len;
+  int32_t ifindex; /* all but SUSPENDED */
   uint8_t mac[MAC_BYTES];
 };
 

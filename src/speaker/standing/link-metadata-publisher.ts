@@ -50,7 +50,7 @@ export function publishLinkMetadata(
   }
 
   links.onChange(publishUnlessInterrupted)
-  responder.onSocketRetry(publishUnlessInterrupted)
+  responder.onTimedRescan(publishUnlessInterrupted)
   publishNow()
 
   return {

@@ -23,7 +23,7 @@ import { collectNodeFindings } from '../node-checks/collect-findings.ts'
 import { checkGossipPort } from '../node-checks/gossip-port-check.ts'
 import { startLinkHealthChecks } from '../node-checks/link-health.ts'
 import { NodeCheckRunner } from '../node-checks/runner.ts'
-import { buildLayer2InterfacesStatus } from './layer2-interfaces.ts'
+import { buildLayer2InterfacesStatus, noteFallbackInterfaces } from './layer2-interfaces.ts'
 import { reportStanding } from './standing-reporter.ts'
 import { SpeakerStatusReporter } from './status-reporter.ts'
 
@@ -169,11 +169,14 @@ function createStatusReporter(
   bgpAnnouncer.onStatsChange(() => reporter.onSessionsChange())
 
   const reportInterfaces = () => {
-    const allowedLinks = filterExcludedLinks(links.list(), excludeInterfaces).values()
-    const layer2Interfaces = buildLayer2InterfacesStatus(allowedLinks, responder.networks)
-    reporter.state.setFindings([], 'interfaces', { layer2Interfaces })
+    const allowedLinks = filterExcludedLinks(links.list(), excludeInterfaces)
+    const layer2Interfaces = buildLayer2InterfacesStatus(allowedLinks.values(), responder.networks)
+    const notes = noteFallbackInterfaces(responder.fallback.list(), allowedLinks)
+    reporter.state.setFindings(notes, 'interfaces', { layer2Interfaces })
   }
   links.onChange(reportInterfaces)
+  responder.onTimedRescan(reportInterfaces)
+  responder.fallback.onChange(reportInterfaces)
   reportInterfaces()
 
   reportStanding(membership?.speakerList, reporter.state, flags)
