@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { isTest, listRepoFiles, readRepoFile } from '../framework/repo-files.ts'
 
-const SPEAKER_SOURCE = /^src\/(?:speaker|features\/[^/]+\/speaker)\/.*\.ts$/
+const SPEAKER_SOURCE = /^src\/(?:speaker\/|features\/[^/]+\/speaker\/|l2\/responder).*\.ts$/
 /** Matches a method such as `onChange` whose first statement assigns its only parameter. */
 const REPLACING_METHOD = /\b(?:on[A-Z]\w*|listen)(?:: )?\((listener|callback|handler)\b.*\{\n.* = \1$/m
 

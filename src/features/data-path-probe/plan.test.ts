@@ -19,8 +19,8 @@ import { NodeSubnetIndex } from '../../plan/node-subnet-index.ts'
 import {
   assignDataPathProbes,
   assignSuccessorProbes,
-  type HandoverCause,
   isAllowedSource,
+  type SuccessionCause,
   selectDataPathPorts,
 } from './plan.ts'
 
@@ -178,7 +178,10 @@ for (const { name, ranges, expected } of SOURCE_CASES) {
 
 /** `a` owns the address, and `b` ranks second. `expected` has the successor, its next hop and the address to resolve. */
 const SUCCESSOR_CASES: readonly Readonly<
-  Pick<AssignmentCase, 'name' | 'state' | 'service' | 'expected'> & { cause?: HandoverCause; pods?: readonly string[] }
+  Pick<AssignmentCase, 'name' | 'state' | 'service' | 'expected'> & {
+    cause?: SuccessionCause
+    pods?: readonly string[]
+  }
 >[] = [
   {
     name: 'in the network of the Node, if the owner has no address in that of the pool',

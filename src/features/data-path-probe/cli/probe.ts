@@ -16,7 +16,7 @@ import { OperationalError } from '../../../lib/errors.ts'
 import { formatPluralizedCount } from '../../../lib/plural.ts'
 import { interleaveByTenant } from '../../../lib/tenant-fair-share.ts'
 import { formatList, joinClauses } from '../../../model/message-format.ts'
-import type { HandoverCause } from '../plan.ts'
+import type { SuccessionCause } from '../plan.ts'
 import { MAX_ON_DEMAND_DATA_PATH_TARGETS, parseOnDemandDataPathResult } from '../report.ts'
 import { diagnoseSuccessors, evaluateSuccessors, omitOwnerFaults } from '../successors.ts'
 
@@ -121,7 +121,7 @@ async function probeSuccessors(
   request: Readonly<{
     nodes: readonly string[]
     service: string
-    cause: HandoverCause
+    cause: SuccessionCause
     known?: readonly ObservedDataPathResult[]
   }>,
 ) {

@@ -22,9 +22,9 @@ import type { MembershipCoordinator } from '../../../speaker/standing/coordinato
 import {
   assignDataPathProbes,
   assignSuccessorProbes,
-  HANDOVER_CAUSES,
-  type HandoverCause,
   isAllowedSource,
+  SUCCESSION_CAUSES,
+  type SuccessionCause,
   selectDataPathPorts,
 } from '../plan.ts'
 import {
@@ -160,7 +160,7 @@ export function createDataPathProber(deps: DataPathProberDeps): DataPathProber {
 export async function probeSuccessors(
   deps: DataPathProberDeps,
   { service }: OnDemandDataPathRequest,
-  cause: HandoverCause,
+  cause: SuccessionCause,
 ): Promise<OnDemandDataPathResult> {
   const { speaker, probeQueue, clock, log } = deps
   const sender = new SynSender({ clock, log })
@@ -271,7 +271,7 @@ function computeRevision({ uid, service, endpoints }: CachedService): number {
  * that succession, such as `drain`.
  */
 export function createDataPathProbeHandler(
-  probe: (request: OnDemandDataPathRequest, cause?: HandoverCause) => Promise<OnDemandDataPathResult>,
+  probe: (request: OnDemandDataPathRequest, cause?: SuccessionCause) => Promise<OnDemandDataPathResult>,
 ): (params: URLSearchParams) => Promise<HttpResponse> {
   let isProbing = false
   return async (params) => {
@@ -279,7 +279,7 @@ export function createDataPathProbeHandler(
 
     isProbing = true
     try {
-      const cause = HANDOVER_CAUSES.find((known) => known === params.get('successors'))
+      const cause = SUCCESSION_CAUSES.find((known) => known === params.get('successors'))
       const result = await probe({ service: params.get('service') || null }, cause)
       return buildJsonResponse(serializeOnDemandDataPathResult(result))
     } finally {
