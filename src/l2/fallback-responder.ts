@@ -27,7 +27,7 @@ const YIELD_TO_HOST_MS = 300_000
 /** How long an address is left to a speaker, which gives it up without notice. */
 const YIELD_TO_SPEAKER_MS = 2000
 /** For this long after a move, an unknown host may be the previous announcer. */
-const HANDOVER_MS = 5000
+const MAX_OVERLAP_MS = 5000
 /** The dummy address of RFC 7600, which no host has. */
 const DUMMY_IPV4_ADDRESS = '192.0.0.8'
 
@@ -121,7 +121,7 @@ export class FallbackResponder {
 
     // This node hears itself if the interface that announces the address is on the same link.
     const nowMs = clock.monotonicMs()
-    const mayBeSpeaker = isLocalMac(mac) || this.#isPeerMac(mac) || nowMs - state.sinceMs < HANDOVER_MS
+    const mayBeSpeaker = isLocalMac(mac) || this.#isPeerMac(mac) || nowMs - state.sinceMs < MAX_OVERLAP_MS
     if (!mayBeSpeaker && state.yieldsUntilMs < nowMs) {
       log.info(`not answering for ${usedIp} on ${name}, because the host ${mac} has that address there`, {
         ips: [usedIp],
