@@ -11,7 +11,7 @@ const CASES = [
   { manager: 'kube-vip', hasClass: true, hint: /svc_enable=false/, fix: /svc_enable=false$/ },
   { manager: 'kube-vip-cloud-provider', hasClass: false, hint: /cloud provider keeps/, fix: /--replicas=0$/ },
   { manager: 'purelb', hasClass: false, hint: /^purelb keeps .*loadBalancerClass of its own\.$/, fix: /^$/ },
-  { manager: '', hasClass: false, hint: /^Another controller keeps/, fix: /^$/ },
+  { manager: '', hasClass: false, hint: /^Another controller keeps .* Turn off the other load balancer\.$/, fix: /^$/ },
 ] as const
 for (const { manager, hasClass, hint, fix } of CASES) {
   test(`describeCompetingLoadBalancer says how to turn off '${manager}' for a Service ${hasClass ? 'with' : 'without'} a class`, () => {
