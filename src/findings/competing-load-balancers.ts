@@ -2,8 +2,10 @@
 /** Identifies another load balancer that keeps overwriting the status of a Service, and says how to turn it off. */
 
 import * as v from 'valibot'
+import { formatNamedList } from '../model/message-format.ts'
 import { lenientObject, listOf, RawText, RawValue } from '../model/schema.ts'
 import type { Remediation } from './finding.ts'
+import type { ServiceLbServer } from './servicelb.ts'
 
 type KnownLoadBalancer = Readonly<{
   /** Matches its name in `metadata.managedFields`. */
@@ -17,6 +19,22 @@ type KnownLoadBalancer = Readonly<{
 }>
 
 const K3S_CONFIG_DIRECTORY = '/etc/rancher/k3s/config.yaml.d'
+/** With the plus sign, the line extends a list that the configuration already has. */
+const K3S_CONFIG_LINE = 'disable+: [servicelb]'
+const K3S_COMMAND = `sudo mkdir -p ${K3S_CONFIG_DIRECTORY} && echo '${K3S_CONFIG_LINE}' | sudo tee ${K3S_CONFIG_DIRECTORY}/servicelb.yaml && sudo systemctl restart k3s`
+
+const SERVICELB_REMEDIES = {
+  k3s: {
+    product: 'k3s',
+    steps: `add the line "${K3S_CONFIG_LINE}" to the configuration of k3s, and restart k3s`,
+    fix: K3S_COMMAND,
+  },
+  rke2: {
+    product: 'RKE2',
+    steps: 'remove the option enable-servicelb and the variable RKE2_ENABLE_SERVICELB, and restart rke2-server',
+    fix: '',
+  },
+}
 
 function buildCiliumCommand(key: string, value: string): string {
   const patch = `kubectl -n kube-system patch configmap cilium-config -p '{"data":{"${key}":"${value}"}}'`
@@ -25,12 +43,7 @@ function buildCiliumCommand(key: string, value: string): string {
 
 /** The first matching entry applies. */
 const KNOWN_LOAD_BALANCERS: readonly KnownLoadBalancer[] = [
-  {
-    manager: /^k3s/,
-    name: 'ServiceLB',
-    hint: 'Start the k3s servers with --disable=servicelb.',
-    fix: `sudo mkdir -p ${K3S_CONFIG_DIRECTORY} && echo 'disable+: [servicelb]' | sudo tee ${K3S_CONFIG_DIRECTORY}/servicelb.yaml && sudo systemctl restart k3s`,
-  },
+  { manager: /^k3s/, name: 'ServiceLB', hint: 'Start the k3s servers with --disable=servicelb.', fix: K3S_COMMAND },
   { manager: /^rke2/, name: 'ServiceLB', hint: 'Start the RKE2 servers without --enable-servicelb.', fix: '' },
   {
     manager: /^cilium/,
@@ -58,6 +71,8 @@ const KNOWN_LOAD_BALANCERS: readonly KnownLoadBalancer[] = [
     hint: "Set svc_enable=false in kube-vip's DaemonSet or static Pods.",
     fix: 'kubectl -n kube-system set env daemonset kube-vip-ds svc_enable=false',
   },
+  // An emptied status has no field manager. That may be the work of ServiceLB, against which a class does not help.
+  { manager: /^$/, name: 'Another controller', hint: 'Turn off the other load balancer.', fix: '' },
 ]
 const DEFAULT_HINT = 'Turn off the other load balancer, or give it a loadBalancerClass of its own.'
 
@@ -75,7 +90,20 @@ export function describeCompetingLoadBalancer(manager: string, hasClass: boolean
     const matchesClass = entry.hasClass === undefined || entry.hasClass === hasClass
     return entry.manager.test(manager) && matchesClass
   })
-  return buildRemediation(known ?? { name: manager || 'Another controller', hint: DEFAULT_HINT, fix: '' })
+  return buildRemediation(known ?? { name: manager, hint: DEFAULT_HINT, fix: '' })
+}
+
+/** Says which servers of a distribution run ServiceLB, and how to turn it off. The command is for each of them. */
+export function describeServiceLb(
+  distribution: ServiceLbServer['distribution'],
+  nodes: readonly string[],
+): Remediation {
+  const { product, steps, fix } = SERVICELB_REMEDIES[distribution]
+  const message =
+    `ServiceLB is enabled on the ${formatNamedList(`${product} server`, nodes)}. ` +
+    'It replaces or removes the address of a Service when the Pods of that Service change. ' +
+    `On each such server, ${steps}.`
+  return { message, fix }
 }
 
 /** The controller's field manager name, which the API server derives from the User-Agent. */

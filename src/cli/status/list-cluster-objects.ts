@@ -10,6 +10,7 @@ import { ACCESS_EVENT_REASON } from '../../findings/access-problems.ts'
 import { OTHER_LOAD_BALANCER_REASON } from '../../findings/catalogue.ts'
 import { findStatusFieldManager } from '../../findings/competing-load-balancers.ts'
 import type { AnnouncerChangeRow } from '../../findings/node-assigned-event.ts'
+import { parseServiceLbServer, type ServiceLbServer } from '../../findings/servicelb.ts'
 import { parseServiceStatus } from '../../ipam/service-status.ts'
 import { hasKubeErrorCode, type KubeError } from '../../kube/api.ts'
 import {
@@ -110,6 +111,7 @@ export type ClusterObjects = Awaited<ReturnType<typeof listFactObjects>> &
     cached: readonly KubeObject[]
     /** See `ClusterFacts`. It is collected while listing, because trimming drops the managedFields of Services. */
     competingManagers: ReadonlyMap<string, string>
+    serviceLbServers: readonly ServiceLbServer[]
     peers: readonly KubeObject[] | null
     announcements: AnnouncementIndex | null
     l2Statuses: readonly ServiceL2StatusStatus[]
@@ -139,6 +141,7 @@ export async function listClusterObjects(
 
   // All lists run concurrently. A failure of a required list is held back until the optional lists have ended.
   const competingManagers = new Map<string, string>()
+  const serviceLbServers: ServiceLbServer[] = []
   const l2Statuses: ServiceL2StatusStatus[] = []
   const required = Promise.allSettled([
     listNeededServices(
@@ -182,7 +185,7 @@ export async function listClusterObjects(
       lister.fill(index.createStatusStore('bgp'), SERVICE_BGP_STATUSES, statusScope),
     ),
     // These lists are the `optionalLists`, which join the required lists in `cached`.
-    failures.tolerate('Node', lister.listTrimmed(NODES)),
+    failures.tolerate('Node', lister.listNodes(serviceLbServers)),
     failures.tolerate('Namespace', lister.listTrimmed(NAMESPACES)),
     failures.tolerate('AddressReservation', lister.listTrimmed(ADDRESS_RESERVATIONS, scope)),
   ])
@@ -202,6 +205,7 @@ export async function listClusterObjects(
     ...facts,
     cached,
     competingManagers,
+    serviceLbServers,
     peers,
     announcements,
     l2Statuses,
@@ -302,6 +306,16 @@ class Lister {
         competingManagers.set(`${object.metadata.namespace}/${object.metadata.name}`, findStatusFieldManager(service))
       }
       return object
+    })
+  }
+
+  /** Lists the trimmed Nodes, and adds those that run ServiceLB to `servers`. Trimming drops the evidence for that. */
+  listNodes(servers: ServiceLbServer[]): Promise<readonly KubeObject[]> {
+    const trimmer = new ObjectTrimmer(NODES)
+    return this.#list(NODES, {}, (node) => {
+      const server = parseServiceLbServer(node)
+      if (server) servers.push(server)
+      return trimmer.trim(node)
     })
   }
 

@@ -85,7 +85,8 @@ export function addRemediation(
   if (!service) return row
 
   if (row.code === OTHER_LOAD_BALANCER_REASON) {
-    const manager = cluster.competingManagers?.get(row.service) ?? ''
+    // ServiceLB leaves no field manager when it empties a status.
+    const manager = cluster.competingManagers?.get(row.service) || (cluster.serviceLbServers?.[0]?.distribution ?? '')
     const remediation = describeCompetingLoadBalancer(manager, service.loadBalancerClass !== null)
     return remediation.fix === '' ? row : { ...row, remediation }
   }

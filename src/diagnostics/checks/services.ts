@@ -2,6 +2,7 @@
 /** Checks that Services have their addresses, are announced, and are the only users of those addresses. */
 
 import { OTHER_LOAD_BALANCER_REASON } from '../../findings/catalogue.ts'
+import { describeServiceLb } from '../../findings/competing-load-balancers.ts'
 import { createFinding, type Finding, getAffectedObjectNames } from '../../findings/finding.ts'
 import { hasOutdatedCrd } from '../../findings/speaker-findings.ts'
 import { formatPluralizedCount, pluralize } from '../../lib/plural.ts'
@@ -38,11 +39,7 @@ export const SERVICE_CHECKS: readonly DoctorCheck[] = [
     group: 'services',
     subject: 'Other load balancers',
     inputs: ['Node', 'ConfigurationState'],
-    run: (snapshot) =>
-      summarizeServices([
-        ...findServices(snapshot, ({ code }) => code === OTHER_LOAD_BALANCER_REASON),
-        ...findLeftovers(snapshot),
-      ]),
+    run: checkOtherLoadBalancers,
   },
   { group: 'services', subject: 'Address allocation', run: checkAllocation },
   {
@@ -95,6 +92,30 @@ function summarizeServices(findings: readonly Finding[]): CheckOutcome {
     passed: 'no problem found',
     failed: `${formatPluralizedCount(size, 'Service')} affected`,
   })
+}
+
+function checkOtherLoadBalancers(snapshot: ClusterSnapshot): CheckOutcome {
+  const overwritten = findServices(snapshot, ({ code }) => code === OTHER_LOAD_BALANCER_REASON)
+  const leftovers = findLeftovers(snapshot)
+  const { serviceLbServers: servers = [], overview } = snapshot
+  const [server] = servers
+  if (!server) return summarizeServices([...overwritten, ...leftovers])
+
+  // Before a migration, ServiceLB has no address of ours to take away.
+  const servesAny = overwritten.length > 0 || overview.services.some(({ pool }) => pool !== null)
+  const nodes = servers.map(({ node }) => node)
+  const remediation = describeServiceLb(server.distribution, nodes)
+  const serviceLb: Finding = {
+    ...remediation,
+    code: OTHER_LOAD_BALANCER_REASON,
+    severity: servesAny ? 'error' : 'warning',
+    sharedMessage: remediation.message,
+    concerns: nodes.map((node) => `Node ${node}` as const),
+  }
+
+  // The finalizer is no leftover while ServiceLB runs, and removing it would look like the cure.
+  const otherLeftovers = leftovers.filter(({ code }) => code !== 'leftoverFinalizer')
+  return { findings: [serviceLb, ...overwritten, ...otherLeftovers], summary: 'ServiceLB is enabled' }
 }
 
 function isUnsatisfied({ state }: ServiceStatusRow): boolean {

@@ -86,3 +86,57 @@ host network. If no speaker Pod appears, run:
 {{ include "metallb.podSecurityCommand" . }}
 {{- end }}
 {{- end }}
+
+{{/*
+The distribution, k3s or rke2, if the given Node is a server that runs ServiceLB. src/findings/servicelb.ts explains the rules.
+An annotation that is no JSON list yields a list with an error message, and thus no server.
+*/}}
+{{- define "metallb.serviceLbDistribution" -}}
+{{- $labels := .metadata.labels | default dict }}
+{{- $annotations := .metadata.annotations | default dict }}
+{{- if or (hasKey $labels "node-role.kubernetes.io/control-plane") (hasKey $labels "node-role.kubernetes.io/etcd") }}
+{{- $distribution := hasKey $annotations "rke2.io/node-args" | ternary "rke2" "k3s" }}
+{{- $args := get $annotations (printf "%s.io/node-args" $distribution) | fromJsonArray | default list | toStrings }}
+{{- $isEnabled := regexMatch `"RKE2_ENABLE_SERVICELB":\s*"(?i:1|t|true)"` (get $annotations "rke2.io/node-env") }}
+{{- $isDisabled := false }}
+{{- $previous := "" }}
+{{- range append $args "" }}
+{{- if regexMatch "^--?enable-servicelb$" $previous }}
+{{- $isEnabled = not (regexMatch "^(?i:0|f|false)$" .) }}
+{{- else if regexMatch "^--?disable$" $previous }}
+{{- $isDisabled = or $isDisabled (regexMatch `(^|,)\s*servicelb\s*(,|$)` .) }}
+{{- end }}
+{{- $previous = . }}
+{{- end }}
+{{- if and (has "server" $args) (not $isDisabled) (or $isEnabled (eq $distribution "k3s")) }}{{ $distribution }}{{ end }}
+{{- end }}
+{{- end }}
+
+{{/*
+The note about ServiceLB. It is no failure, because a migration may install the chart first. Without rbac.create, the user may not
+be allowed to list the Nodes, and a forbidden lookup would end the installation.
+*/}}
+{{- define "metallb.serviceLbNotice" -}}
+{{- $servers := list }}
+{{- $isRke2 := false }}
+{{- if .Values.rbac.create }}
+{{- range $node := (lookup "v1" "Node" "" "").items }}
+{{- with include "metallb.serviceLbDistribution" $node }}
+{{- $servers = append $servers $node.metadata.name }}
+{{- $isRke2 = eq . "rke2" }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- with $servers }}
+
+ACTION REQUIRED: ServiceLB is enabled on {{ join ", " . }}.
+It replaces or removes the address of a Service when the Pods of that Service change. On each such server,
+{{- if $isRke2 }}
+remove the option enable-servicelb and the variable RKE2_ENABLE_SERVICELB, and restart rke2-server.
+{{- else }}
+add this line to /etc/rancher/k3s/config.yaml.d/servicelb.yaml, and restart k3s:
+
+disable+: [servicelb]
+{{- end }}
+{{- end }}
+{{- end }}
