@@ -747,9 +747,9 @@ const FAILURE_CASES: Readonly<{
     waitsFor: [],
   },
   {
-    name: 'a single requested address with PreferDualStack',
+    name: 'a single requested address with RequireDualStack',
     fixture: { pools: [dualStackPool] },
-    fields: { ...PREFER_DUAL_STACK, ...requestIps('192.0.2.1') },
+    fields: { ...REQUIRE_DUAL_STACK, ...requestIps('192.0.2.1') },
     code: 'familyMismatch',
     message: 'The IP families of ["192.0.2.1"] differ from those of the Service. Request an IPv4 and an IPv6 address.',
     waitsFor: [],

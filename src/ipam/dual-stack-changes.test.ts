@@ -98,6 +98,12 @@ const CASES: readonly Readonly<{
     expected: '192.0.2.15 2001:db8:1::15 familyMismatch',
     isWarned: true,
   },
+  {
+    name: 'replaces both addresses of PreferDualStack if it requests a third one',
+    fields: { ...PREFER_DUAL_STACK, ...pin('192.0.2.16') },
+    pools: [OLD],
+    expected: '192.0.2.16',
+  },
 ]
 for (const { name, fields, pools, expected, isWarned = false } of CASES) {
   test(`Allocator ${name}`, () => {
@@ -111,6 +117,18 @@ for (const { name, fields, pools, expected, isWarned = false } of CASES) {
     )
     assert.equal(summarize(new AllocatorFixture(pools, [service])), expected, 'if no controller saw the change')
     assert.equal(summarize(new AllocatorFixture(pools, running.services.values())), expected, 'after a restart')
+  })
+}
+
+for (const { name, pool, address } of [
+  { name: 'an IPv4 pool', pool: V4_ONLY, address: '192.0.2.15' },
+  { name: 'a dual-stack pool', pool: OLD, address: '192.0.2.15' },
+  { name: 'its secondary family', pool: OLD, address: '2001:db8:1::15' },
+]) {
+  test(`Allocator gives a new PreferDualStack Service the one address that it requests of ${name}`, () => {
+    const cluster = new AllocatorFixture([pool], [buildService('web', { ...PREFER_DUAL_STACK, ...pin(address) })])
+    assert.equal(summarize(cluster), address)
+    assert.equal(summarize(new AllocatorFixture([pool], cluster.services.values())), address, 'after a restart')
   })
 }
 

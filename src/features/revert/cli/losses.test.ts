@@ -2,7 +2,7 @@
 /** Tests the wording of what a rollback to MetalLB loses. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { buildCoreObject, NAMESPACE } from '../../../../test/framework/builders/model/kube-objects.ts'
+import { buildCoreObject, buildPoolObject, NAMESPACE } from '../../../../test/framework/builders/model/kube-objects.ts'
 import { findLosses, formatLoss } from './losses.ts'
 import { parseTarget } from './target.ts'
 
@@ -21,7 +21,36 @@ function buildPinnedService(name: string, spec: object = {}) {
   })
 }
 
+const IPV4_RANGE = '192.0.2.0/24'
+const PREFERS_DUAL_STACK = buildCoreObject(
+  'Service',
+  'a',
+  {
+    spec: {
+      type: 'LoadBalancer',
+      ports: [{ port: 80 }],
+      ipFamilyPolicy: 'PreferDualStack',
+      clusterIPs: ['10.96.0.9', 'fd00:96::9'],
+      loadBalancerIP: '192.0.2.1',
+    },
+    status: { loadBalancer: { ingress: [{ ip: '192.0.2.1' }] } },
+  },
+  { namespace: 'shop' },
+)
+
 const CASES = [
+  {
+    name: 'a PreferDualStack Service that requests one address of an IPv4 pool',
+    objects: [PREFERS_DUAL_STACK, buildPoolObject('lan', [IPV4_RANGE])],
+    expected:
+      'Service shop/a: gets no address when it is created again, because it has PreferDualStack and requests only one. Request one of each IP family, or use SingleStack',
+  },
+  {
+    name: 'a PreferDualStack Service that requests one address of a dual-stack pool',
+    objects: [PREFERS_DUAL_STACK, buildPoolObject('lan', [IPV4_RANGE, '2001:db8::/120'])],
+    expected:
+      'Service shop/a: loses its address, because it has PreferDualStack and requests only one. Request one of each IP family, or use SingleStack',
+  },
   {
     name: 'one Service that may get another address',
     objects: [buildPinnedService('a')],
