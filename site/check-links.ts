@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Checks the built site. test/conventions/doc-links.ts checks the Markdown as GitHub shows it; this check finds what
+ * Checks the built site. test/framework/doc-links.ts checks the Markdown as GitHub shows it; this check finds what
  * went wrong on the way to HTML, and also covers the navigation and the resources that a page loads.
  */
 

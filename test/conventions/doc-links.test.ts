@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { CHECKOUT, checkLinks, checkNamedPages, extractHeadingAnchors, listNamedPages } from '../framework/doc-links.ts'
 import { findViolations } from '../framework/repo-files.ts'
-import { CHECKOUT, checkLinks, checkNamedPages, extractHeadingAnchors, listNamedPages } from './doc-links.ts'
 
 const checkMarkdownLinks = (path: string, text: string) => checkLinks(path, text, CHECKOUT)
 

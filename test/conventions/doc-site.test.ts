@@ -8,8 +8,8 @@ import { getPageUrl, isPage } from '../../site/pages.ts'
 import { REDIRECTS, renderRedirect } from '../../site/redirects.ts'
 import { parseSiteSettings } from '../../site/settings.ts'
 import { stripPromptsAndOutput } from '../../site/transcripts.ts'
+import { CHECKOUT, checkNamedPages } from '../framework/doc-links.ts'
 import { findViolations, listRepoFiles, readRepoFile } from '../framework/repo-files.ts'
-import { CHECKOUT, checkNamedPages } from './doc-links.ts'
 
 const pages = listRepoFiles().filter(isPage)
 const { user, developer } = buildNavigation(readRepoFile)

@@ -95,7 +95,8 @@ function installFromGit(npm: string): void {
     const [, install] = /^npm (install .*) "git\+file:/m.exec(guide) ?? assert.fail('the guide has no such command')
     const options = { cwd: home, stdio: 'pipe' } as const
     execSync(`${npm} install --prefix latest --no-save --ignore-scripts npm@latest`, options)
-    execSync(`latest/node_modules/.bin/npm ${install} --prefer-offline --prefix git "${url}"`, {
+    const latestNpm = join(home, 'latest/node_modules/.bin/npm')
+    execSync(`"${latestNpm}" ${install} --prefer-offline --prefix git "${url}"`, {
       ...options,
       env: { ...process.env, NODE_USE_SYSTEM_CA: '1' },
     })

@@ -5,7 +5,6 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import manifest from '../../package.json' with { type: 'json' }
 import { mention } from '../../test/framework/mention.ts'
 
 const SCRIPT = join(import.meta.dirname, 'build-released-version')
@@ -13,14 +12,6 @@ const COMMIT = readFileSync(join(import.meta.dirname, '../../test/released-commi
 
 test('test/released-commit has a full commit hash, which cannot become ambiguous', () => {
   assert.match(COMMIT, /^[\da-f]{40}$/)
-})
-
-// The version is the default tag of the images. With the same tag, an upgrade would replace no Pod.
-test('the version differs from that of the released commit', () => {
-  const args = ['-c', 'safe.directory=*', 'show', `${COMMIT}:package.json`]
-  const released = JSON.parse(execFileSync('git', args, { cwd: import.meta.dirname, encoding: 'utf8' }))
-
-  assert.notEqual(manifest.version, released.version, 'set the next version, as docs/dev/release.md describes')
 })
 
 test('build-released-version names the commit and the fix if the history lacks that commit', (t) => {

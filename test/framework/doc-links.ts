@@ -3,7 +3,7 @@
 import { existsSync } from 'node:fs'
 import { join, posix } from 'node:path'
 import { slugifyHeading } from '../../site/pages.ts'
-import { ROOT, readRepoFile } from '../framework/repo-files.ts'
+import { ROOT, readRepoFile } from './repo-files.ts'
 
 const CODE_BLOCK = /^[ \t]*```[\s\S]*?^[ \t]*```/gm
 const HEADING = /^#{1,6} (.+)$/gm

@@ -1,14 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Checks that the released version's references to the documentation still lead somewhere. It reads that version from
- * Git's history. test/conventions/doc-links.test.ts checks the references of the current version.
+ * Compares this version with the released one, which it reads from Git's history. The two must have different numbers,
+ * and the released version's references to the documentation must still lead somewhere.
  */
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { test } from 'node:test'
+import manifest from '../../package.json' with { type: 'json' }
 import { isDeveloperPage, isPage } from '../../site/pages.ts'
 import { REDIRECTS } from '../../site/redirects.ts'
-import { CHECKOUT, checkNamedPages, listNamedPages } from '../conventions/doc-links.ts'
+import { CHECKOUT, checkNamedPages, listNamedPages } from '../framework/doc-links.ts'
 import { ROOT, readRepoFile } from '../framework/repo-files.ts'
 
 const RELEASED_COMMIT = readRepoFile('test/released-commit').trim()
@@ -25,6 +26,13 @@ function runGit(...args: readonly string[]): string[] {
   const output = execFileSync('git', ['-c', 'safe.directory=*', ...args], { cwd: ROOT, encoding: 'utf8' })
   return output.trimEnd().split('\n')
 }
+
+// The version is the default tag of the images. With the same tag, an upgrade would replace no Pod.
+test('the version differs from that of the released commit', () => {
+  const released = JSON.parse(runGit('show', `${RELEASED_COMMIT}:package.json`).join(''))
+
+  assert.notEqual(manifest.version, released.version, 'set the next version, as docs/dev/release.md describes')
+})
 
 test('every page for users that the released chart or programs name keeps its path and its heading', () => {
   const lines = runGit('grep', '-h', '-I', 'docs/', RELEASED_COMMIT, '--', ...SHIPPED_FILES, ...NOT_SHIPPED_FILES)
