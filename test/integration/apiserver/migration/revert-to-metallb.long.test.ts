@@ -8,12 +8,17 @@ import { execFileSync, spawnSync } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { after, before, test } from 'node:test'
+import { connect } from '../../../../src/cli/cluster/connect.ts'
+import { probeFrrWebhook } from '../../../../src/features/revert/cli/frr-k8s.ts'
+import { parseTarget } from '../../../../src/features/revert/cli/target.ts'
+import { hasKubeErrorCode } from '../../../../src/kube/api.ts'
 import { getNestedString } from '../../../../src/lib/unstructured.ts'
 import { CHART_DIRECTORY, ensureHelmBinary, runHelm } from '../../../../tools/generate/render-chart.ts'
 import { type ApiServer, startApiServer } from '../../../framework/apiserver/api-server.ts'
 import { runKubectlSync } from '../../../framework/apiserver/kubectl.ts'
 import { createScratchDirectory } from '../../../framework/apiserver/scratch-directory.ts'
 import { mention } from '../../../framework/mention.ts'
+import { eventually } from '../../../framework/netns/poll.ts'
 import { createUpstreamChart } from '../../../framework/take-over/take-over-fixture.ts'
 
 const PLUGIN = join(import.meta.dirname, '../../../../bin/kubectl-metallb')
@@ -166,4 +171,28 @@ test('the stand-in for MetalLB 0.16 takes the Lease from our controller, but let
     kubectl('auth', 'can-i', account, 'patch', 'configurationstates.metallb.io', '--subresource=status'),
     'yes\n',
   )
+})
+
+test("probeFrrWebhook stores nothing, and fails while the API server cannot call frr-k8s's webhook", async (t) => {
+  const { api } = connect({ kubeconfig: server.kubeconfig }, {})
+  t.after(() => api.close())
+  const target = parseTarget(getJson('daemonset', 'metallb-speaker'), '0.16.2')
+  const probe = () => probeFrrWebhook({ api, namespace: NAMESPACE }, target)
+
+  await eventually(async () => assert.equal(await probe(), null))
+  assert.equal(kubectl('get', 'frrconfigurations', '-o', 'name'), '')
+
+  // The stand-in exempts MetalLB's objects from its webhook.
+  kubectl('delete', 'service', 'frr-k8s-webhook-service')
+  const patch = JSON.stringify([{ op: 'remove', path: '/webhooks/0/matchConditions' }])
+  kubectl(
+    'patch',
+    'validatingwebhookconfiguration',
+    'frr-k8s-validating-webhook-configuration',
+    '--type=json',
+    '-p',
+    patch,
+  )
+
+  await eventually(() => assert.rejects(probe(), (thrown) => hasKubeErrorCode(thrown, 'unavailable')))
 })
