@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { BgpSessionConfig } from './capability-negotiation.ts'
-import { areDialOptionsEqual, doesConfigChangeResetSession } from './peer.ts'
 import type { BgpDialOptions } from './peer-config.ts'
+import { requiresNewSession } from './session-reset.ts'
 
 const config: BgpSessionConfig = {
   localAsn: 64_500,
@@ -38,7 +38,10 @@ const CHANGES: readonly Readonly<{ fields: Partial<BgpSessionConfig>; isNewSessi
 ]
 for (const { fields, isNewSessionNeeded } of CHANGES) {
   test(`changing the BGP session config to ${JSON.stringify(fields)} ${isNewSessionNeeded ? 'requires a new session' : 'keeps the session'}`, () => {
-    assert.equal(doesConfigChangeResetSession(config, { ...config, ...fields }), isNewSessionNeeded)
+    assert.equal(
+      requiresNewSession({ config, dial: null }, { config: { ...config, ...fields }, dial: null }),
+      isNewSessionNeeded,
+    )
   })
 }
 
@@ -54,7 +57,7 @@ const DIAL_CASES: readonly Readonly<{ fields: Partial<BgpDialOptions>; isSame: b
   { fields: { minTtl: 255 }, isSame: false },
 ]
 for (const { fields, isSame } of DIAL_CASES) {
-  test(`areDialOptionsEqual treats BGP dial options with ${JSON.stringify(fields)} as ${isSame ? 'equal to the original' : 'different from the original'}`, () => {
-    assert.equal(areDialOptionsEqual(dial, { ...dial, ...fields }), isSame)
+  test(`requiresNewSession treats BGP dial options with ${JSON.stringify(fields)} as ${isSame ? 'equal to the original' : 'different from the original'}`, () => {
+    assert.equal(requiresNewSession({ config, dial }, { config, dial: { ...dial, ...fields } }), !isSame)
   })
 }

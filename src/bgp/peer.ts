@@ -7,7 +7,7 @@ import { OperationalError } from '../lib/errors.ts'
 import type { BgpSockets, BgpStream } from '../net/bgp-sockets.ts'
 import type { SocketAddress } from '../net/socket-interfaces.ts'
 import type { CapabilityFallback } from './capability-fallback.ts'
-import type { BgpSessionConfig, NegotiatedSession } from './capability-negotiation.ts'
+import type { NegotiatedSession } from './capability-negotiation.ts'
 import type { UpdateMessage } from './codec/message-types.ts'
 import type { BgpStopReason } from './fsm.ts'
 import type { NextHopAddresses } from './outbound-attributes.ts'
@@ -15,6 +15,7 @@ import type { BgpDialOptions, BgpPeerConfig, BgpPeerEvent, BgpPeerStatus, NextHo
 import type { Rib } from './rib.ts'
 import { BgpSession, type SendMessageFn } from './session.ts'
 import type { BgpMessageObserver } from './session-counters.ts'
+import { requiresNewSession } from './session-reset.ts'
 import { buildCapabilityWarning } from './session-status.ts'
 import { DIAL_TIMEOUT_MS } from './timers.ts'
 import { UpdateSender } from './update-sender.ts'
@@ -118,11 +119,11 @@ export class BgpPeerRunner {
     this.#peerConfig = peerConfig
 
     // `dial` is null while the peer cannot be dialed. That does not count as a change: the last known options stay.
-    const hasDialChanged = dial !== null && this.#dial !== null && !areDialOptionsEqual(this.#dial, dial)
+    const isReset = requiresNewSession({ config: before.config, dial: this.#dial }, { config: peerConfig.config, dial })
     const isSameRouter = dial === null || dial.to.address === this.#dial?.to.address
     this.#dial = dial ?? this.#dial
 
-    if (hasDialChanged || doesConfigChangeResetSession(before.config, peerConfig.config)) {
+    if (isReset) {
       this.#replaceSession({ isSameRouter })
       return
     }
@@ -344,26 +345,4 @@ export class BgpPeerRunner {
     for (const { prefixes } of reach) this.#received.announced += prefixes.length
     for (const { prefixes } of unreach) this.#received.withdrawn += prefixes.length
   }
-}
-
-/**
- * Returns whether a configuration change requires a new BGP session because it affects the OPEN or the socket options.
- * The keepalive interval, connect retry interval and passive mode do not.
- */
-export function doesConfigChangeResetSession(before: BgpSessionConfig, after: BgpSessionConfig): boolean {
-  return !isDeepStrictEqual(normalizeSessionConfig(before), normalizeSessionConfig(after))
-}
-
-/** Returns whether two sets of dial options reach the same BGP peer with the same socket options. */
-export function areDialOptionsEqual(a: BgpDialOptions, b: BgpDialOptions): boolean {
-  return isDeepStrictEqual(normalizeDial(a), normalizeDial(b))
-}
-
-function normalizeSessionConfig(config: BgpSessionConfig): BgpSessionConfig {
-  // The order of address families is irrelevant to the peer.
-  return { ...config, keepaliveMs: null, connectMs: null, passive: false, families: config.families.toSorted() }
-}
-
-function normalizeDial({ to, from, device, md5, minTtl }: BgpDialOptions): unknown {
-  return [to.address, to.port, from ?? '', device ?? '', md5 ?? '', minTtl ?? 0]
 }

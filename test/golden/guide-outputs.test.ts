@@ -17,7 +17,7 @@ const ROOT = join(import.meta.dirname, '../..')
 
 /** The guides to check, with the number of files and of commands that each shows. */
 const GUIDES: readonly Readonly<{ name: string; fileCount: number; commandCount: number }>[] = [
-  { name: 'docs/guides/dry-run', fileCount: 2, commandCount: 2 },
+  { name: 'docs/guides/dry-run', fileCount: 3, commandCount: 2 },
   { name: 'test/golden/election-outputs', fileCount: 2, commandCount: 3 },
   { name: 'test/golden/outputs', fileCount: 4, commandCount: 7 },
 ]

@@ -265,8 +265,17 @@ const CASES: readonly HandDerivedCase[] = [
     },
   },
   {
-    guaranteeIds: 'references configured-false',
+    guaranteeIds: 'references',
     args: [POOL + formatPeerYaml('p', 'peerAddress: 10.0.0.1, passwordSecret: { name: x }')],
+    status: 0,
+    expected: { problems: [], configured: true },
+  },
+  {
+    guaranteeIds: 'references configured-false',
+    args: [
+      `${POOL}${formatPeerYaml('p', 'peerAddress: 10.0.0.1, passwordSecret: { name: x }')}---\n{ apiVersion: v1, kind: Secret, metadata: { name: x, namespace: metallb-system }, stringData: { password: a } }\n`,
+      '--then --delete Secret/metallb-system/x',
+    ],
     status: 1,
     expected: { problems: [expectError('unknownSecret')], configured: false },
   },
@@ -342,7 +351,7 @@ const CASES: readonly HandDerivedCase[] = [
       ),
     },
   },
-  ...['bfdProfile: x', 'passwordSecret: { name: x }', 'holdTime: 1s', 'holdTime: 5'].map(
+  ...['bfdProfile: x', 'password: a, passwordSecret: { name: x }', 'holdTime: 1s', 'holdTime: 5'].map(
     (invalidField): HandDerivedCase => ({
       guaranteeIds: 'reach-bgp reach-nodes last-valid',
       args: [

@@ -57,7 +57,8 @@ export const SIMULATE_GUARANTEES: Readonly<Record<string, string>> = {
   'changes-beside': 'l2Node and routes changes are listed in addition to an address change',
   'changes-none': 'changes is [] without --then',
   interfaces: 'a node that has none of the advertised interfaces is not a candidate',
-  references: 'a reference to a Secret, BFDProfile or community alias that is not in the files is an error',
+  references:
+    'a reference to a missing BFDProfile or community alias is an error, and to a Secret only if it is deleted',
   unbounded: 'an unbounded counter is the integer 9223372036854775807 minus the assigned addresses',
   'ignore-exclude': '--ignore-exclude-lb also announces from excluded nodes',
   'lb-class': '--lb-class names the classes that are handled',

@@ -32,6 +32,25 @@ You need a pool and at least one advertisement. Changes take effect immediately,
 \`Exists\` or \`DoesNotExist\`) and \`values\`. A selector matches if all its requirements do. A list of selectors matches if any
 of them does.\n`
 
+/** A test in src/admission/session-changes.test.ts compares this table with the speaker's rule. */
+export const SESSION_RESET_SECTION = `
+### Which edits reset a session
+
+| field | does an edit reset the sessions? |
+|---|---|
+| \`peerAddress\`, \`interface\`, \`peerPort\`, \`sourceAddress\`, \`vrf\`, \`ttlSecurityHops\` | Yes. |
+| \`peerASN\`, \`dynamicASN\`, \`localASN\`, \`routerID\`, \`holdTime\`, \`dualStackAddressFamily\`, \`enableGracefulRestart\`, \`gracefulRestart\` | Yes. |
+| \`password\`, \`passwordSecret\` | Yes, if the password changes. An edit of the Secret does so too. |
+| \`myASN\` | Yes, unless \`localASN\` is set. |
+| \`keepaliveTime\` | Yes, unless \`holdTime\` is set, because the hold time then follows it. |
+| \`bfdProfile\` | Only its removal, which routers [take for a failure](../guides/bgp.md#fast-failure-detection). Another profile, or an edit of the profile, keeps the sessions. |
+| \`ebgpMultiHop\` | Only with \`bfdProfile\`, because the BFD session is replaced. |
+| \`nodeSelectors\` | Only on the nodes that no longer match, whose sessions end. |
+| \`connectTime\`, \`passive\`, \`disableMP\` | No. |
+
+A renamed BGPPeer keeps its sessions if it has [\`metallb.io/replaces\`](../guides/change-a-pool.md#rename-or-split).
+`
+
 type Annotation = Readonly<{ description: string; defaultText: string }>
 
 /**

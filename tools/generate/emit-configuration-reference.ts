@@ -10,6 +10,7 @@ import {
   REFERENCE_INTRODUCTION,
   SERVICE_AND_NODE_SECTIONS,
   SERVICE_ANNOTATION_DOCS,
+  SESSION_RESET_SECTION,
 } from './configuration-reference-text.ts'
 import { type CrdVersion, isLabelSelector } from './read-crds.ts'
 
@@ -38,7 +39,7 @@ export function emitConfigurationReference(crds: readonly CrdVersion[], examples
   })
 
   const services = parsedExamples.filter(({ kind }) => kind === 'Service')
-  return [REFERENCE_INTRODUCTION, ...sections, renderServiceSection(services)].join('\n')
+  return [REFERENCE_INTRODUCTION, SESSION_RESET_SECTION, ...sections, renderServiceSection(services)].join('\n')
 }
 
 /** Parses the documents of the examples file, except the first, which is the file header. */
@@ -69,7 +70,8 @@ function renderKindSection({ kind, schema }: CrdVersion, examples: readonly Exam
     return `| \`${formatFieldPath(path)}\` | ${markCodeSpans(description)} | ${markCodeSpans(defaultText)} | ${shown} |`
   })
 
-  return [`## ${kind}`, schema.description, ...kindExamples.map(renderExample), renderFieldTable(rows)].join('\n\n')
+  const section = [`## ${kind}`, schema.description, ...kindExamples.map(renderExample), renderFieldTable(rows)]
+  return section.join('\n\n') + (kind === 'BGPPeer' ? SESSION_RESET_SECTION : '')
 }
 
 const renderFieldTable = (rows: readonly string[]) =>

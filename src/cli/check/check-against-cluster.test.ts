@@ -36,6 +36,22 @@ test('check reads no Secret, and says so instead of reporting that the Secret is
   assert(!context.cluster.api.requests.some(({ resource }) => resource === 'secrets'))
 })
 
+test('check without a cluster passes a BGPPeer whose Secret is not in the files, and lists it as not checked', async () => {
+  const context = new FakeCommandContext()
+  const spec = { myASN: 64_512, peerASN: 64_513, peerAddress: '192.0.2.1', passwordSecret: { name: 'tor' } }
+  const items = [
+    buildMetallbObject('BGPPeer', 'tor', spec, 'v1beta2'),
+    buildMetallbObject('BGPAdvertisement', 'all', {}),
+    buildPool('routed', '198.51.100.8/29'),
+  ]
+
+  assert.equal(await check(context, { apiVersion: 'v1', kind: 'List', items }, '--no-cluster', '--strict'), 0)
+  assert.equal(
+    context.stderr,
+    'not checked: whether Secret tor holds a valid password, because these files do not have it in namespace metallb-system\n',
+  )
+})
+
 test('check does not report a BGPPeer as missing if it can read neither BGPPeers nor their copies', async () => {
   const context = new FakeCommandContext()
   const advertisement = buildMetallbObject('BGPAdvertisement', 'a', { peers: ['tor'] })

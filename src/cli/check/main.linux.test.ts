@@ -58,9 +58,9 @@ const CASES: readonly Readonly<{ name: string; text: string; expected: readonly 
     expected: ['11:65 warning unknownBfdProfile', '17:22 warning unknownCommunity'],
   },
   {
-    name: 'check only warns about a missing Secret, which another file may define',
+    name: 'check assumes that a Secret that is not in the files exists',
     text: POOL + PEER_WITH_SECRET + buildManifest('BGPAdvertisement', 'b', '{}'),
-    expected: ['11:82 warning unknownSecret'],
+    expected: [],
   },
   {
     name: 'check does not report an invalid pool as missing or unadvertised',

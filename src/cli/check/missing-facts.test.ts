@@ -326,15 +326,15 @@ const SIMULATE_CASES: readonly SimulateCase[] = [
     assumptions: ['namespaces'],
   },
   {
-    name: 'says that it takes an absent Secret for a missing one',
+    name: 'says that it assumes an absent Secret, and shows the routes of its peer',
     text:
       ROUTED +
       formatBgpAdYaml() +
       formatPeerYaml('p', 'peerAddress: 10.0.0.1, passwordSecret: { name: s }') +
       NODE +
       SERVED,
-    row: /198\.51\.100\.0/,
-    assumptions: ['references'],
+    row: /bgp: 198\.51\.100\.0\/32 to p/,
+    assumptions: ['passwords'],
   },
   {
     name: 'says that the Service of a Gateway is left out',

@@ -16,6 +16,8 @@ import { listObjects } from '../../kube/objects.ts'
 import { ObjectTrimmer } from '../../kube/trim-cached-objects.ts'
 import type { Clock } from '../../lib/clock.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
+import { getNestedField, toStringMap } from '../../lib/unstructured.ts'
+import { isMetallbIoGroup } from '../../manifests/kinds.ts'
 import { validateAgainstCrdSchema } from '../../manifests/validate-against-crd.ts'
 import type { CompatibilityMode } from '../../model/service/compatibility.ts'
 import type { Cluster } from '../cluster/cluster.ts'
@@ -29,6 +31,8 @@ export type LiveObjects = Readonly<{
   namespace: string
   /** The controller's --compatibility. It is absent if there is no report, and the setting is therefore unknown. */
   compatibility?: readonly CompatibilityMode[]
+  /** The controller's --lb-class. It is absent if there is no report. */
+  classes?: readonly string[]
   /** The kinds that the user may not list, each with the missing permission. */
   unreadKinds: ReadonlyMap<string, string>
 }>
@@ -66,7 +70,7 @@ export async function readLiveObjects(cluster: Cluster, clock: Clock): Promise<L
     objects: [...lists.flat(), ...(reportedPeers ?? [])],
     namespace,
     unreadKinds,
-    ...(report && { compatibility: report.compatibility ?? [] }),
+    ...(report && { compatibility: report.compatibility ?? [], classes: report.loadBalancerClasses }),
   }
 }
 
@@ -78,11 +82,17 @@ function getReportedPeers(report: ControllerReport | null, failures: ReadFailure
   return toValidObjects(BGP_PEERS, peers)
 }
 
-function toValidObjects(resource: ApiResource, items: readonly unknown[]): readonly KubeObject[] {
+/** Returns the objects of a list as the daemons cache them, without those that violate their schema. */
+export function toValidObjects(resource: ApiResource, items: readonly unknown[]): readonly KubeObject[] {
   const trimmer = new ObjectTrimmer(resource)
   return items.flatMap((item) => {
     const object = trimmer.trim(item)
     const structure = object && validateAgainstCrdSchema(object)
-    return structure?.ok ? structure.object : []
+    if (!structure?.ok) return []
+    if (!isMetallbIoGroup(structure.object.apiVersion)) return structure.object
+
+    // The daemons drop the annotations that protect an object from pruning.
+    const annotations = toStringMap(getNestedField(item, 'metadata', 'annotations'))
+    return { ...structure.object, metadata: { ...structure.object.metadata, annotations } }
   })
 }

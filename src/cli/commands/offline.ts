@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Defines `simulate` and `prefix-list`, which read manifests and need no cluster. */
+/** Defines `simulate` and `prefix-list`, which read manifests. Only `simulate --cluster` needs a cluster. */
 import { Argument, type Command, Option, type ParseOptionsResult } from 'commander'
 import { splitCommaList } from '../../flags/flag-types.ts'
 import { EXIT_CODE } from '../exit-codes-and-output.ts'
@@ -22,20 +22,25 @@ const NAMESPACE_NOTE =
 const SIMULATE_HELP: CommandHelp = {
   summary: 'Show the addresses, announcing nodes and routes that manifests would produce',
   description:
-    'Run the allocation and announcement logic of the controller and the speakers on manifests, without a cluster. ' +
+    'Run the allocation and announcement logic of the controller and the speakers on manifests. It needs no cluster, ' +
+    'unless you pass --cluster, which changes nothing and reads no Secrets. With --fail-on, it is a gate for CI. ' +
     'Objects of unrelated kinds are only counted. The simulation assumes that all health checks pass and that no node ' +
     `has a pending failback.\n\n${NAMESPACE_NOTE} The default is metallb-system.`,
   exitStatus:
-    '0 on success, 1 if an object has an error or a Service gets no address, 2 for invalid arguments or unreadable files.',
+    '0 on success, 1 if an object has an error or a Service gets no address, 2 for invalid arguments, or if the files or the cluster could not be read. ' +
+    'With --fail-on, only what the change causes gives 1, and a change that cannot be judged gives 2.',
   examples: [
     { comment: 'Simulate pools and a directory of Services', args: 'simulate pools.yaml services/' },
     {
       comment: 'Show what changes if a pool is added and a Service is deleted',
       args: 'simulate cluster.yaml --then new-pool.yaml --delete Service/default/old -o table',
     },
+    {
+      comment: 'Fail if a sync of these manifests would disrupt a Service or a BGP session',
+      args: 'simulate --cluster --then manifests/ --prune --fail-on disruption -o table',
+    },
   ],
   completes: ['file'],
-  globalFlags: ['--metallb-namespace'],
 }
 
 /**
@@ -48,7 +53,8 @@ export class SimulateCommand extends DocumentedCommand {
     super('simulate', SIMULATE_HELP)
 
     const outputOption = new Option('-o, --output <format>', 'output format; table on a terminal, otherwise json')
-    this.addArgument(createPathsArgument())
+    this.addArgument(createPathsArgument('[path...]'))
+      .option('--cluster', 'start from the objects in the cluster, and apply all paths on top of them')
       .option(
         '--then',
         'apply the following paths on top of the previous ones, like kubectl apply, and show the changes',
@@ -58,7 +64,15 @@ export class SimulateCommand extends DocumentedCommand {
         'delete KIND/NAMESPACE/NAME, or Node/NAME, in the preceding --then step',
         appendValue,
       )
-      .addOption(outputOption.choices(['json', 'table']))
+      .option('--prune', 'delete the metallb.io objects that the paths of the preceding --then step do not contain')
+      .option('-l, --selector <labels>', 'prune only the objects that match this label selector')
+      .addOption(new Option('--fail-on <what>', 'exit with status 1 if the change causes this').choices(['disruption']))
+      .option(
+        '--allow <objects>',
+        'accept the disruptions of Service/NAMESPACE/NAME, IPAddressPool/NAME or BGPPeer/NAME; may be repeated',
+        appendValue,
+      )
+      .addOption(outputOption.choices(['json', 'table', 'markdown']))
       .option('--speakers <names>', 'comma-separated nodes that run a speaker (default: all Nodes)', splitCommaList)
       .option('--interfaces <list>', 'interfaces that have a carrier, as NODE=eth0,eth1 (default: all)', appendValue)
       .option('--networks <list>', 'networks of a node, as NODE=192.0.2.0/24 (default: all)', appendValue)
@@ -89,10 +103,11 @@ export class SimulateCommand extends DocumentedCommand {
     }
 
     const steps = segments.map((segment) => {
-      // commander collects the values of --delete across calls. They are cleared, so that each step gets only its own.
-      this.setOptionValue('delete', [])
+      // commander collects the values of --delete and --prune across calls. They are cleared, so that each step gets only its own.
+      this.setOptionValue('delete', []).setOptionValue('prune', false)
       const { operands, unknown } = super.parseOptions(segment)
-      return { paths: operands, unknown, deletions: this.opts<{ delete: string[] }>().delete }
+      const { delete: deletions, prune } = this.opts<{ delete: string[]; prune: boolean }>()
+      return { paths: operands, unknown, deletions, prune }
     })
 
     this.#steps = steps
@@ -111,9 +126,9 @@ export class SimulateCommand extends DocumentedCommand {
 export function defineOfflineCommands(): DocumentedCommand[] {
   const simulate = new SimulateCommand()
   simulate.action(() =>
-    runCommand(simulate, async () => {
+    runCommand(simulate, async (context) => {
       const { main } = await import('../simulate/main.ts')
-      return main(simulate.getCommandLine())
+      return main(simulate.getCommandLine(), context)
     }),
   )
   return [simulate, definePrefixListCommand()]
@@ -141,8 +156,8 @@ function definePrefixListCommand(): DocumentedCommand {
     )
 }
 
-function createPathsArgument(): Argument {
-  return new Argument('<path...>', 'YAML or JSON file, directory (read recursively), or - for stdin')
+function createPathsArgument(name = '<path...>'): Argument {
+  return new Argument(name, 'YAML or JSON file, directory (read recursively), or - for stdin')
 }
 
 function createBooleanOption(flag: string, description: string): Option {

@@ -52,12 +52,14 @@ const NO_ANNOUNCEMENTS: ServiceAnnouncements = { l2: [], bgp: [], notAnnounced: 
 
 /**
  * Input of the simulated speakers. `state` is null if there is no valid configuration, in which case nothing is
- * announced. `speakers` lists the nodes with a running speaker.
+ * announced. `speakers` lists the nodes with a running speaker. With `assumesEndpoints`, a Service without an
+ * EndpointSlice has an endpoint on every node.
  */
 type SpeakerContext = Readonly<{
   state: ClusterState | null
   speakers: readonly string[]
   features: readonly CliFeature[]
+  assumesEndpoints: boolean
 }>
 
 /** Computes the Layer 2 announcements and BGP routes of all simulated speakers, using the real planner. */
@@ -69,6 +71,7 @@ export class AnnouncementSimulator {
   readonly #hasNodes: boolean
   readonly #groups: readonly (readonly string[])[]
   readonly #endpoints: ReadonlyMap<string, readonly Endpoint[]>
+  readonly #assumedEndpoints: readonly Endpoint[]
   /** Merged routes for prefixes that several Services originate, keyed by `node peer prefix`. */
   readonly #mergedRoutes = new Map<string, BgpRoute>()
   readonly #sharedPrefixes: ReadonlySet<string>
@@ -78,13 +81,14 @@ export class AnnouncementSimulator {
    */
   constructor(
     cluster: SimulatedCluster,
-    { state, speakers, features }: SpeakerContext,
+    { state, speakers, features, assumesEndpoints }: SpeakerContext,
     services: readonly SimulatedService[],
   ) {
     this.#speakers = speakers.toSorted()
     this.#features = features
     this.#groups = state ? groupEquivalentBgpNodes(state) : []
     this.#endpoints = groupEndpointsByService(cluster)
+    this.#assumedEndpoints = assumesEndpoints && state ? assumeEndpointsOn(state.model.nodes.keys()) : []
 
     const announcedServices = services.filter(isAnnounced)
     for (const assigned of announcedServices) {
@@ -303,7 +307,7 @@ export class AnnouncementSimulator {
   }
 
   #getEndpoints({ service }: SimulatedService): readonly Endpoint[] {
-    return this.#endpoints.get(service.key) ?? []
+    return this.#endpoints.get(service.key) ?? this.#assumedEndpoints
   }
 }
 

@@ -60,6 +60,7 @@ test('parseSimulateArguments parses every option of metallb simulate', () => {
   )
   assert.deepEqual(options, {
     output: 'table',
+    gate: null,
     speakers: ['n1', 'n2'],
     interfaces: new Map([
       ['n1', new Set(['eth0', 'eth1'])],
@@ -81,6 +82,11 @@ const ERROR_CASES: readonly Readonly<{ name: string; line: string; expected: Reg
     line: '--then a',
     expected: /missing required argument 'path'/,
   },
+  { name: '--fail-on without a change', line: 'a --fail-on disruption', expected: /^--fail-on needs a change/ },
+  { name: '-o markdown without a change', line: '--cluster -o markdown', expected: /^-o markdown needs a change/ },
+  { name: '--allow without --fail-on', line: 'a --then b --allow BGPPeer/p', expected: /^--allow needs --fail-on/ },
+  { name: '--prune without files', line: 'a --then --delete Node/n --prune', expected: /^--prune needs files/ },
+  { name: '--selector without --prune', line: 'a --then b -l x=y', expected: /^--selector needs --prune/ },
   { name: 'an unknown flag', line: 'a --foo', expected: /unknown option '--foo'/ },
   { name: 'a flag without its value', line: 'a --namespace', expected: /'-n, --namespace <name>' argument missing/ },
   {

@@ -4,14 +4,21 @@
 import { splitCommaList } from '../../flags/flag-types.ts'
 import { buildObjectKey } from '../../lib/kube-object.ts'
 import { METALLB_KINDS } from '../../manifests/validate-against-crd.ts'
+import { MATCH_ALL_SELECTOR, type Selector } from '../../model/label-selector.ts'
 import type { CompatibilityMode } from '../../model/service/compatibility.ts'
 import { type Cidr, parseCidr } from '../../net/prefix.ts'
 import { createUsageError } from '../exit-codes-and-output.ts'
 import { DEFAULT_METALLB_NAMESPACE } from '../load-manifests.ts'
+import { formatObjectName } from './disruption.ts'
+import { parseSelectorFlag } from './prune.ts'
 
 /** The flags of `simulate` that apply to all steps, as commander parses them. */
 export type SimulateFlags = Readonly<{
-  output?: 'json' | 'table'
+  output?: SimulateArguments['output']
+  cluster?: boolean
+  failOn?: 'disruption'
+  allow?: readonly string[]
+  selector?: string
   speakers?: readonly string[]
   interfaces?: readonly string[]
   networks?: readonly string[]
@@ -23,12 +30,17 @@ export type SimulateFlags = Readonly<{
 
 /** The command line of `simulate`, split into steps but not yet validated. */
 export type SimulateCommandLine = Readonly<{
-  steps: readonly Readonly<{ paths: readonly string[]; deletions: readonly string[] }>[]
+  steps: readonly Readonly<{ paths: readonly string[]; deletions: readonly string[]; prune: boolean }>[]
   flags: SimulateFlags
   namespace: string | undefined
 }>
 
-type StepArguments = Readonly<{ paths: readonly string[]; deletions: readonly ObjectDeletion[] }>
+/** `prune` selects the objects that --prune may delete, and is null without that flag. */
+type StepArguments = Readonly<{
+  paths: readonly string[]
+  deletions: readonly ObjectDeletion[]
+  prune: Selector | null
+}>
 
 /**
  * An object named by the `--delete` flag of `simulate`. `key` is the object key as defined in lib/kube-object.ts, and
@@ -37,9 +49,11 @@ type StepArguments = Readonly<{ paths: readonly string[]; deletions: readonly Ob
 export type ObjectDeletion = Readonly<{ key: string; text: string }>
 
 export type SimulateArguments = Readonly<{
-  /** The steps in order. The first step has no deletions. */
+  /** The steps in order. The first step has no deletions, and with --cluster no paths either. */
   steps: readonly StepArguments[]
-  output: 'json' | 'table'
+  output: 'json' | 'table' | 'markdown'
+  /** It is null without --fail-on. `allowances` has the values of --allow, as `formatObjectName` writes them. */
+  gate: Readonly<{ allowances: ReadonlySet<string> }> | null
   /** Nodes with a running speaker, or null for all Nodes. */
   speakers: readonly string[] | null
   interfaces: ReadonlyMap<string, ReadonlySet<string>>
@@ -54,23 +68,18 @@ export type SimulateArguments = Readonly<{
 
 /** Validates the command line of `simulate`. Throws a usage error that describes the invalid argument. */
 export function parseSimulateArguments({ steps: texts, flags, namespace }: SimulateCommandLine): SimulateArguments {
-  const steps = texts.map(({ paths, deletions }) => ({ paths, deletions: deletions.map(parseDeletion) }))
-  const [first, ...later] = steps
-  if (first?.deletions.length) throw createUsageError('--delete must follow a --then')
-  if (later.some(({ paths, deletions }) => paths.length + deletions.length === 0)) {
-    throw createUsageError(
-      '--then needs a change to simulate. After it, name a file or a directory ("-" reads stdin), or pass --delete',
-    )
-  }
+  const steps = parseSteps(texts, flags)
+  if (flags.allow && !flags.failOn) throw createUsageError('--allow needs --fail-on disruption')
 
-  const stdinPaths = steps.flatMap(({ paths }) => paths).filter((path) => path === '-')
-  if (stdinPaths.length > 1) {
-    throw createUsageError('"-" (stdin) may be specified only once')
+  const judgesChange = flags.failOn !== undefined || flags.output === 'markdown'
+  if (judgesChange && steps.length < 2) {
+    throw createUsageError(`${flags.failOn ? '--fail-on' : '-o markdown'} needs a change. Name its files after --then`)
   }
 
   return {
     steps,
     output: flags.output ?? (process.stdout.isTTY ? 'table' : 'json'),
+    gate: flags.failOn ? { allowances: parseAllowances(flags.allow ?? []) } : null,
     speakers: flags.speakers ?? null,
     interfaces: parsePerNodeFlag('--interfaces', flags.interfaces ?? [], 'eth0,eth1'),
     networks: parseNetworks(flags.networks ?? []),
@@ -82,6 +91,35 @@ export function parseSimulateArguments({ steps: texts, flags, namespace }: Simul
   }
 }
 
+function parseSteps(texts: SimulateCommandLine['steps'], flags: SimulateFlags): readonly StepArguments[] {
+  // With --cluster, paths before the first --then are a change already, as for `check`.
+  const isFirstAChange = flags.cluster && texts[0]?.paths.length !== 0
+  const [first, ...later] = isFirstAChange ? [{ paths: [], deletions: [], prune: false }, ...texts] : texts
+  if (!first || (first.paths.length === 0 && !flags.cluster)) throw createUsageError("missing required argument 'path'")
+  if (first.deletions.length > 0) throw createUsageError('--delete must follow a --then')
+  if (later.some(({ paths, deletions }) => paths.length + deletions.length === 0)) {
+    throw createUsageError(
+      '--then needs a change to simulate. After it, name a file or a directory ("-" reads stdin), or pass --delete',
+    )
+  }
+
+  const stdinPaths = texts.flatMap(({ paths }) => paths).filter((path) => path === '-')
+  if (stdinPaths.length > 1) throw createUsageError('"-" (stdin) may be specified only once')
+
+  // Before the first --then, --prune applies to every step that has files.
+  const selector = flags.selector === undefined ? MATCH_ALL_SELECTOR : parseSelectorFlag(flags.selector)
+  const changes = later.map(({ paths, deletions, prune }) => ({
+    paths,
+    deletions: deletions.map(parseDeletion),
+    prune: (prune || first.prune) && paths.length > 0 ? selector : null,
+  }))
+
+  const prunes = changes.some(({ prune }) => prune)
+  if (!prunes && texts.some(({ prune }) => prune)) throw createUsageError('--prune needs files after --then')
+  if (!prunes && flags.selector !== undefined) throw createUsageError('--selector needs --prune')
+  return [{ paths: first.paths, deletions: [], prune: null }, ...changes]
+}
+
 const CLUSTER_SCOPED_KINDS: ReadonlySet<string> = new Set(['Node', 'Namespace'])
 const NAMESPACED_KINDS: ReadonlySet<string> = new Set([
   'Service',
@@ -90,6 +128,21 @@ const NAMESPACED_KINDS: ReadonlySet<string> = new Set([
   'ConfigMap',
   ...METALLB_KINDS,
 ])
+
+/** Parses the values of --allow. Each may list several objects, or none, so that CI can pass a variable. */
+function parseAllowances(texts: readonly string[]): ReadonlySet<string> {
+  const names = texts.flatMap((text) => text.split(/[\s,]+/)).filter((name) => name !== '')
+  return new Set(
+    names.map((text) => {
+      const [kind = '', ...rest] = text.split('/')
+      const [name = '', namespace = ''] = rest.toReversed()
+      const isValid = kind === 'Service' ? rest.length === 2 : METALLB_KINDS.has(kind) && [1, 2].includes(rest.length)
+      if (isValid && !rest.includes('')) return formatObjectName({ kind, namespace, name })
+
+      throw createUsageError(`--allow ${text}: expected Service/NAMESPACE/NAME, IPAddressPool/NAME or BGPPeer/NAME`)
+    }),
+  )
+}
 
 function parseDeletion(text: string): ObjectDeletion {
   const [kind = '', ...rest] = text.split('/')

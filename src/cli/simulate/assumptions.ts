@@ -7,6 +7,8 @@ import { pluralize } from '../../lib/plural.ts'
 import type { ManifestObjects } from '../../manifests/merge-objects.ts'
 import type { ConfigModel } from '../../model/config/config-model.ts'
 import { formatList, formatNamedList } from '../../model/message-format.ts'
+import type { Peer } from '../../model/peer/peer.ts'
+import { hasUnknownPassword } from '../../model/peer/redact-bgp-passwords.ts'
 import { hasAnnotation, suggestAnnotation } from '../../model/service/service-annotations.ts'
 import { listNamespacesWithUnknownLabels, listPossibleFamilies } from '../api-server-defaults.ts'
 import { hasIpv6Pool, type SimulatedService } from './allocation.ts'
@@ -25,14 +27,16 @@ export type AssumptionInput = Readonly<{
   announcements: AnnouncementSimulator
   problems: readonly Problem[]
   manifests: readonly ManifestObjects[]
-  settings: Pick<SimulateArguments, 'speakers' | 'interfaces' | 'networks'>
+  /** The peers before and after the last step. */
+  peers: readonly Peer[]
+  settings: Pick<SimulateArguments, 'speakers' | 'interfaces' | 'networks'> & Readonly<{ isGate?: boolean }>
 }>
 
 /** `findSubjects` returns the names of what the assumption affects. The assumption is listed only if there are any. */
 type AssumptionRule = Readonly<{
   code: string
   findSubjects(input: AssumptionInput): readonly string[]
-  describe(subjects: readonly string[]): string
+  describe(subjects: readonly string[], input: AssumptionInput): string
 }>
 
 const RULES: readonly AssumptionRule[] = [
@@ -52,8 +56,14 @@ const RULES: readonly AssumptionRule[] = [
     code: 'endpoints',
     findSubjects: (input) =>
       listKeys(listAdvertised(input).filter((assigned) => !input.announcements.hasEndpointFacts(assigned))),
-    describe: (keys) =>
-      `The endpoints of ${formatList(keys)} are unknown. A Service without endpoints is not announced. Add the EndpointSlices to these files.`,
+    describe: (keys, { settings }) =>
+      `The endpoints of ${formatList(keys)} are unknown. ${settings.isGate ? 'The simulation assumes one on every node.' : 'A Service without endpoints is not announced. Add the EndpointSlices to these files.'}`,
+  },
+  {
+    code: 'passwords',
+    findSubjects: ({ peers }) => peers.filter(hasUnknownPassword).map(({ name }) => name),
+    describe: (names) =>
+      `The password of ${formatNamedList('BGPPeer', names)} is unknown. The simulation assumes that it exists, and that it changes only together with spec.passwordSecret.`,
   },
   {
     code: 'ipFamilies',
@@ -117,7 +127,7 @@ const RULES: readonly AssumptionRule[] = [
 export function listAssumptions(input: AssumptionInput): readonly Assumption[] {
   return RULES.flatMap((rule) => {
     const subjects = [...new Set(rule.findSubjects(input))].toSorted()
-    return subjects.length === 0 ? [] : { code: rule.code, message: rule.describe(subjects) }
+    return subjects.length === 0 ? [] : { code: rule.code, message: rule.describe(subjects, input) }
   })
 }
 

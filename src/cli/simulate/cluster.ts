@@ -91,6 +91,22 @@ export function applyManifests(
   }
 }
 
+/** Returns the manifests as an API server would store them. An update changes neither an object's status nor its age. */
+export function keepServerFields(manifests: ManifestObjects, { objects }: SimulatedCluster): ManifestObjects {
+  const entries = manifests.entries.map((entry) => {
+    if (!entry.object) return entry
+
+    const stored = objects.get(entry.key)?.object
+    const { creationTimestamp } = stored?.metadata ?? {}
+    const metadata = { ...entry.object.metadata, ...(creationTimestamp && { creationTimestamp }) }
+
+    // A Service without a status keeps the addresses of the previous step.
+    const status = entry.object.kind === 'Service' ? undefined : (stored ?? entry.object).status
+    return { ...entry, object: { ...entry.object, metadata, status } }
+  })
+  return { ...manifests, entries }
+}
+
 function getProblemKey(ref: ObjectRef): string {
   return ref.kind === '' ? '' : getObjectRefKey(ref)
 }

@@ -9,17 +9,15 @@ import { toLosslessJsonInt64 } from '../../lib/stringify-int64.ts'
 import type { SimulatedService } from './allocation.ts'
 import { diffSnapshots } from './service-diff.ts'
 import type { SimulationResult, StepSnapshot } from './simulation.ts'
+import type { Verdict } from './verdict.ts'
 
-/** Yields the simulation result as chunks that together form one newline-terminated JSON document. */
-export function* renderSimulationJson({
-  problems,
-  configured,
-  snapshot,
-  before,
-  pools,
-  ignored,
-  assumptions,
-}: SimulationResult): Generator<string> {
+/**
+ * Yields the simulation result as chunks that together form one newline-terminated JSON document. It has the key
+ * `disruptions` only with a verdict.
+ */
+export function* renderSimulationJson(result: SimulationResult, verdict: Verdict | null): Generator<string> {
+  const { problems, configured, snapshot, pools, ignored, assumptions } = result
+
   yield `{"problems":`
   yield* streamArray(problems, problemToJson)
 
@@ -30,12 +28,25 @@ export function* renderSimulationJson({
   yield* streamArray(pools, poolToJson)
 
   yield `,\n"changes":`
-  yield* streamArray(diffSnapshots(before, snapshot), (change) => change)
+  yield* streamArray(listChanges(result), (change) => change)
+
+  if (verdict) {
+    yield `,\n"disruptions":`
+    yield* streamArray(verdict.disruptions, (disruption) => disruption)
+  }
 
   const ignoredByKind = Object.fromEntries([...ignored].toSorted(([a], [b]) => (a < b ? -1 : 1)))
   yield `,\n"ignored":${JSON.stringify(ignoredByKind)},\n"assumptions":`
   yield* streamArray(assumptions, (assumption) => assumption)
   yield '}\n'
+}
+
+/** Yields the changes of sessions, with the nodes whose sessions are interrupted, and then those of Services. */
+function* listChanges({ before, snapshot, namespace }: SimulationResult): Generator<object> {
+  for (const { peer, effect, nodes, fields } of snapshot.sessionChanges) {
+    yield { namespace, name: peer, what: 'session', before: nodes, after: effect === 'reset' ? nodes : [], fields }
+  }
+  yield* diffSnapshots(before, snapshot)
 }
 
 /**

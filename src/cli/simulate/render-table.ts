@@ -14,15 +14,17 @@ import { layOutProblem } from '../check/report.ts'
 import { formatTableSection } from '../table.ts'
 import type { SimulatedService } from './allocation.ts'
 import type { AnnouncementSimulator, BgpRouteRow } from './announcements.ts'
+import { DISRUPTION_TITLES } from './disruption.ts'
 import { diffSnapshots, type ServiceChange } from './service-diff.ts'
 import type { SimulationResult } from './simulation.ts'
+import type { Verdict } from './verdict.ts'
 
 /** Maximum number of nodes listed in a table cell. The JSON output lists all of them. */
 const MAX_NODES_PER_CELL = 3
 const MAX_INT64 = 2n ** 63n - 1n
 
 /** Yields the simulation result as human-readable tables, one section at a time. */
-export function* renderSimulationTable(result: SimulationResult): Generator<string> {
+export function* renderSimulationTable(result: SimulationResult, verdict: Verdict | null): Generator<string> {
   const { problems, held: unappliedConfigParts, snapshot, before, pools, ignored, assumptions } = result
 
   // These rows are slow to build. They are built first, because any output ends the progress line on a terminal.
@@ -31,8 +33,8 @@ export function* renderSimulationTable(result: SimulationResult): Generator<stri
   )
 
   if (before) {
-    const changeRows = buildChangeRows([...diffSnapshots(before, snapshot)])
-    yield formatTableSection('CHANGES', ['SERVICE', 'CHANGE', 'BEFORE', 'AFTER'], changeRows)
+    const subject = snapshot.sessionChanges.length > 0 ? 'OBJECT' : 'SERVICE'
+    yield formatTableSection('CHANGES', [subject, 'CHANGE', 'BEFORE', 'AFTER'], buildChangeRows(result))
   }
 
   if (problems.length > 0) yield `PROBLEMS\n${problems.map(formatProblem).join('')}\n`
@@ -53,6 +55,19 @@ export function* renderSimulationTable(result: SimulationResult): Generator<stri
 
   const ignoredCounts = [...ignored].map(([kind, count]) => `${count} ${kind}`).toSorted()
   if (ignoredCounts.length > 0) yield `Ignored objects: ${sanitizeForTerminal(ignoredCounts.join(', '))}.\n`
+
+  // The verdict comes last, because CI shows the end of a log.
+  if (verdict) yield `${ignoredCounts.length > 0 ? '\n' : ''}${formatVerdict(verdict)}`
+}
+
+function formatVerdict({ disruptions, summary }: Verdict): string {
+  const entries = disruptions.map(({ type, object, message, allowed, allowedBy }) => {
+    const headline = `${object} ${DISRUPTION_TITLES[type]}${allowed ? ' (allowed)' : ''}`
+    const hint =
+      allowed || allowedBy.length === 0 ? [] : [`If that is intended, pass --allow ${allowedBy.join(' or ')}.`]
+    return formatEntry([headline, ...splitSentences(message), ...hint].map(sanitizeForTerminal))
+  })
+  return entries.length > 0 ? `DISRUPTIONS\n${entries.join('')}\n${summary}\n` : `${summary}\n`
 }
 
 function formatMessageSection(title: string, items: readonly Readonly<{ message: string }>[]): string {
@@ -81,12 +96,19 @@ function formatPoolUsage(assigned: bigint, available: bigint): string {
 
 const CHANGE_LABELS = { address: 'address', l2Node: 'layer 2 node', routes: 'routes' } as const
 
-function buildChangeRows(changes: readonly ServiceChange[]): TableRow[] {
-  return changes.map((change) => {
+/** Returns the changes of the last step, those of sessions first, as rows of the object, the change, before and after. */
+export function buildChangeRows({ before, snapshot }: SimulationResult): TableRow[] {
+  const sessionRows = snapshot.sessionChanges.map(({ peer, effect, nodes, fields }) => {
+    const outcome = `${effect === 'reset' ? 'reset' : 'ended'} by ${fields.join(', ') || 'the deletion'}`
+    return [`BGPPeer ${peer}`, 'sessions', formatNodeList(nodes), outcome]
+  })
+
+  const serviceRows = Array.from(diffSnapshots(before, snapshot), (change) => {
     const formatSide = (side: 'before' | 'after'): string =>
       change[side] === null ? '(no Service)' : formatChangeCell(change, side)
     return [`${change.namespace}/${change.name}`, CHANGE_LABELS[change.what], formatSide('before'), formatSide('after')]
   })
+  return [...sessionRows, ...serviceRows]
 }
 
 function formatChangeCell(change: ServiceChange, side: 'before' | 'after'): string {

@@ -1,23 +1,29 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Runs the steps of a simulation in order and returns the state after the last step and after the one before it. */
 
+import { listSessionChanges, type SessionChange } from '../../admission/session-changes.ts'
 import { formatStaleConfigCause } from '../../daemon/stale-config-messages.ts'
 import { adoptFindingCode } from '../../findings/finding.ts'
 import type { AllocationErrorCode } from '../../ipam/allocation-error.ts'
 import type { PoolCounters } from '../../ipam/allocation-table.ts'
 import { compareStrings } from '../../lib/compare.ts'
 import type { Problem } from '../../lib/config-problem.ts'
+import { getObjectKey, type KubeObject } from '../../lib/kube-object.ts'
 import { runToCompletion } from '../../lib/steps.ts'
 import type { ManifestObjects } from '../../manifests/merge-objects.ts'
 import type { StaleConfigPart } from '../../model/config/config-error-scope.ts'
+import type { ConfigModel } from '../../model/config/config-model.ts'
 import {
   type ConfigWithLastGoodFallback,
   EMPTY_MERGED_CONFIG,
   mergeWithLastGoodConfig,
 } from '../../model/config/merge-last-good.ts'
 import { CEL_VALIDATED_CODES } from '../../model/config/problem-codes.ts'
+import type { Selector } from '../../model/label-selector.ts'
 import { formatDidYouMeanHint } from '../../model/message-format.ts'
 import { listDrainedNodes } from '../../model/node/node.ts'
+import { buildAssumedSecrets } from '../../model/peer/redact-bgp-passwords.ts'
+import type { CompatibilityOptions } from '../../model/service/service.ts'
 import { formatCidr } from '../../net/prefix.ts'
 import {
   assumeMetadata,
@@ -40,6 +46,7 @@ import {
   addProblemSourcePosition,
   applyManifests,
   EMPTY_CLUSTER,
+  keepServerFields,
   listClusterObjects,
   listConfigErrors,
   listGivenObjects,
@@ -49,11 +56,26 @@ import {
   removeObjects,
   type SimulatedCluster,
 } from './cluster.ts'
+import { listPrunedKeys } from './prune.ts'
 
-export type SimulationStep = Readonly<{ objects: ManifestObjects; deletions: readonly ObjectDeletion[] }>
+/** With `prune`, the step deletes the objects that match this selector and are not among its own. */
+export type SimulationStep = Readonly<{
+  objects: ManifestObjects
+  deletions: readonly ObjectDeletion[]
+  prune?: Selector | null
+}>
 
-export type SimulationSettings = Omit<SimulateArguments, 'steps' | 'output'> &
-  Readonly<{ features: readonly CliFeature[] }>
+export type SimulationSettings = Omit<SimulateArguments, 'steps' | 'output' | 'gate'> &
+  Readonly<{
+    features: readonly CliFeature[]
+    /**
+     * Whether the result decides about a deployment. A later step then cannot set a status, as in a cluster. Unknown
+     * endpoints are assumed to exist, because a Service that is not announced has nothing to lose.
+     */
+    isGate?: boolean
+    /** The BGP sessions that are known to be down, each as `NODE BGPPEER`. */
+    downSessions?: ReadonlySet<string>
+  }>
 
 /**
  * The state after one simulation step: the LoadBalancer Services, ordered by namespace and name, with their addresses
@@ -62,6 +84,16 @@ export type SimulationSettings = Omit<SimulateArguments, 'steps' | 'output'> &
 export type StepSnapshot = Readonly<{
   services: ReadonlyMap<string, SimulatedService>
   announcements: AnnouncementSimulator
+  isFirst: boolean
+  cluster: SimulatedCluster
+  /** The objects of `cluster`, and those that the simulation assumes. */
+  objects: readonly KubeObject[]
+  /** The configuration in effect, or null if the pools have never been valid. */
+  model: ConfigModel | null
+  held: readonly StaleConfigPart[]
+  errors: readonly Problem[]
+  /** The BGP sessions that this step has reset or ended. */
+  sessionChanges: readonly SessionChange[]
 }>
 
 export type SimulationResult = Readonly<{
@@ -74,6 +106,10 @@ export type SimulationResult = Readonly<{
   snapshot: StepSnapshot
   /** State after the previous step, or null if there was only one step. */
   before: StepSnapshot | null
+  /** State after each step. */
+  snapshots: readonly StepSnapshot[]
+  /** Namespace of the configuration. */
+  namespace: string
   pools: readonly PoolCounters[]
   ignored: ReadonlyMap<string, number>
   assumptions: readonly Assumption[]
@@ -95,25 +131,43 @@ export function simulate(steps: readonly SimulationStep[], settings: SimulationS
   let activeConfig: ConfigWithLastGoodFallback = EMPTY_MERGED_CONFIG
   let configErrors: readonly Problem[] = []
   let featureProblems: readonly Problem[] = []
+  const deletedKeys = new Set<string>()
 
-  for (const { objects, deletions } of steps) {
-    cluster = applyManifests(cluster, objects, settings)
-    cluster = applyDeletions(cluster, deletions)
+  for (const step of steps) {
+    const previous = snapshots.at(-1)
+    cluster = applyStep(cluster, step, { ...settings, keepsStatus: previous !== undefined && settings.isGate === true })
+    for (const { key } of step.deletions) deletedKeys.add(key)
     for (const node of listNodeNames(cluster)) nodes.add(node)
+
+    // Passwords are usually kept out of the files, so a Secret is missing only if a step has deleted it.
+    const clusterObjects = listClusterObjects(cluster)
+    const secrets = buildAssumedSecrets(clusterObjects, settings.namespace)
+    const objects = [...clusterObjects, ...secrets.filter((secret) => !deletedKeys.has(getObjectKey(secret)))]
 
     // As in a cluster, a part of the configuration that has errors keeps its last good version from an earlier step.
     configErrors = listConfigErrors(cluster)
-    const configInput = { objects: listClusterObjects(cluster), unparsable: listInvalidObjects(cluster, configErrors) }
+    const configInput = { objects, unparsable: listInvalidObjects(cluster, configErrors) }
     activeConfig = runToCompletion(mergeWithLastGoodConfig(configInput, activeConfig.lastGood, settings))
     const { model } = activeConfig
     const blockingError = formatStaleConfigCause('pools', [...configErrors, ...activeConfig.problems])
 
     // Features may change a Service before the allocator sees it.
-    const features = evaluateFeatureManifests(settings.features, listClusterObjects(cluster))
+    const features = evaluateFeatureManifests(settings.features, objects)
     featureProblems = features.problems
     const mutated = mutateServices(cluster, features.mutateService)
     const assignment = allocator.step(mutated, { model, blockingError })
-    snapshots.push(buildSnapshot(mutated, { model, assignment, settings }))
+
+    const problems = [...[...cluster.documentProblems.values()].flat(), ...activeConfig.problems, ...featureProblems]
+    snapshots.push({
+      ...planServices(mutated, { model, assignment, settings }),
+      isFirst: !previous,
+      cluster,
+      objects,
+      model,
+      held: activeConfig.staleParts,
+      errors: problems.filter(({ severity }) => severity === 'error'),
+      sessionChanges: previous ? findSessionChanges(previous, { model, objects }, settings) : [],
+    })
   }
 
   // The flags may name any node that existed in some step. The rest of the result describes the last step.
@@ -134,6 +188,7 @@ export function simulate(steps: readonly SimulationStep[], settings: SimulationS
     services: [...snapshot.services.values()],
     announcements: snapshot.announcements,
     problems,
+    peers: [before, snapshot].flatMap((step) => step?.model?.peers ?? []),
     manifests: steps.map(({ objects }) => objects),
     settings,
   })
@@ -144,6 +199,8 @@ export function simulate(steps: readonly SimulationStep[], settings: SimulationS
     held: activeConfig.staleParts,
     snapshot,
     before,
+    snapshots,
+    namespace: settings.namespace,
     pools: allocator.getPoolCounters(),
     ignored: cluster.ignored,
     assumptions,
@@ -169,6 +226,35 @@ function omitInapplicableProblems(
   })
 }
 
+function applyStep(
+  before: SimulatedCluster,
+  { objects, deletions, prune }: SimulationStep,
+  options: CompatibilityOptions & Readonly<{ keepsStatus: boolean }>,
+): SimulatedCluster {
+  const applied = applyManifests(before, options.keepsStatus ? keepServerFields(objects, before) : objects, options)
+  const cluster = applyDeletions(applied, deletions)
+  return prune ? removeObjects(cluster, listPrunedKeys(cluster, objects, prune)) : cluster
+}
+
+type StepConfiguration = Pick<StepSnapshot, 'model' | 'objects'>
+
+/** Returns the changes of the sessions that exist, which are those of running speakers that are not known to be down. */
+function findSessionChanges(
+  before: StepConfiguration,
+  after: StepConfiguration,
+  { speakers, downSessions }: SimulationSettings,
+): readonly SessionChange[] {
+  if (!before.model || !after.model) return []
+
+  const changes = listSessionChanges({ ...before, model: before.model }, { ...after, model: after.model })
+  return runToCompletion(changes).flatMap((change) => {
+    const hasSession = (node: string) =>
+      (speakers?.includes(node) ?? true) && !downSessions?.has(`${node} ${change.peer}`)
+    const nodes = change.nodes.filter(hasSession)
+    return nodes.length > 0 ? { ...change, nodes } : []
+  })
+}
+
 function applyDeletions(cluster: SimulatedCluster, deletions: readonly ObjectDeletion[]): SimulatedCluster {
   for (const { key, text } of deletions) {
     if (cluster.objects.has(key) || cluster.unreadable.has(key) || cluster.documentProblems.has(key)) continue
@@ -187,7 +273,10 @@ type SnapshotInput = Readonly<{
   settings: SimulationSettings
 }>
 
-function buildSnapshot(cluster: SimulatedCluster, { model, assignment, settings }: SnapshotInput): StepSnapshot {
+function planServices(
+  cluster: SimulatedCluster,
+  { model, assignment, settings }: SnapshotInput,
+): Pick<StepSnapshot, 'services' | 'announcements'> {
   const sorted = [...assignment.values()]
     .filter(({ service }) => service.type === 'LoadBalancer')
     .toSorted((a, b) => compareNamespacedNames(a.service, b.service))
@@ -212,7 +301,8 @@ function buildSnapshot(cluster: SimulatedCluster, { model, assignment, settings 
     ignoreExcludeLabel: settings.ignoreExcludeLabel,
   }
 
-  const announcements = new AnnouncementSimulator(cluster, { state, speakers, features }, sorted)
+  const assumesEndpoints = settings.isGate ?? false
+  const announcements = new AnnouncementSimulator(cluster, { state, speakers, features, assumesEndpoints }, sorted)
   return { services, announcements }
 }
 

@@ -10,6 +10,7 @@ import type { BGPPeerSpec } from '../resources.generated.ts'
 import type { EntriesOf } from '../schema.ts'
 import { listPasswordSecretKeys, MAX_BGP_PASSWORD_BYTES } from './bgp-passwords-secret.ts'
 import { trimPassword } from './parse-bgp-password.ts'
+import type { Peer } from './peer.ts'
 
 const PLACEHOLDER = 'redacted'
 
@@ -33,6 +34,21 @@ export function buildPlaceholderSecret(
 ): KubeObject {
   const data = Object.fromEntries(Array.from(keys, (key) => [key, btoa(PLACEHOLDER)]))
   return { apiVersion: 'v1', kind: 'Secret', metadata: { name, namespace, labels: {}, annotations: {} }, data }
+}
+
+/** Returns a placeholder for each Secret that a BGPPeer among `objects` references, and that is not among them. */
+export function buildAssumedSecrets(objects: readonly KubeObject[], namespace: string): readonly KubeObject[] {
+  const own = objects.filter(({ metadata }) => metadata.namespace === namespace)
+  const given = new Set(own.flatMap(({ kind, metadata }) => (kind === 'Secret' ? metadata.name : [])))
+
+  return [...listPasswordSecretKeys(own.filter(({ kind }) => kind === 'BGPPeer'))]
+    .filter(([name]) => !given.has(name))
+    .map(([name, keys]) => buildPlaceholderSecret({ namespace, name }, keys))
+}
+
+/** Returns whether a peer has a placeholder instead of its password. */
+export function hasUnknownPassword({ password }: Peer): boolean {
+  return password === PLACEHOLDER
 }
 
 function redactPeer({ apiVersion, kind, metadata, spec }: KubeObject): KubeObject {

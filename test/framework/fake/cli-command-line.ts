@@ -6,7 +6,7 @@ import { createProgram, listCommands, PLUGIN_NAME } from '../../../src/cli/comma
 import { EXIT_CODE } from '../../../src/cli/exit-codes-and-output.ts'
 import type { FakeCommandContext } from './cli-context.ts'
 
-/** The plugin's commands that send no request to an API server, in the order of the help. */
+/** The plugin's commands that send no request to an API server by default, in the order of the help. */
 export const COMMANDS_WITHOUT_CLUSTER = [
   'simulate',
   'prefix-list',

@@ -2,7 +2,7 @@
 # Each BGPPeer has the error that it is named after.
 # rules: peer-my-asn peer-asn-missing peer-asn-twice peer-multihop-internal peer-place-missing peer-place-twice peer-address peer-source-address peer-router-id peer-bfd-profile
 # rules: peer-hold-short peer-hold-from-keepalive peer-keepalive-long peer-connect-time ext-peer-restart-time ext-peer-restart-contradiction
-# rules: peer-password-twice peer-secret-missing peer-secret-type peer-secret-key peer-same-place ext-peer-bfd-profiles
+# rules: peer-password-twice peer-secret-type peer-secret-key peer-same-place ext-peer-bfd-profiles
 apiVersion: v1
 kind: List
 items:
@@ -26,7 +26,6 @@ items:
   - {apiVersion: metallb.io/v1beta2, kind: BGPPeer, metadata: {name: restart-time}, spec: {peerAddress: 203.0.113.15, myASN: 64500, peerASN: 64501, gracefulRestart: {enabled: true, restartTime: 5000s}}}
   - {apiVersion: metallb.io/v1beta2, kind: BGPPeer, metadata: {name: restart-contradiction}, spec: {peerAddress: 203.0.113.16, myASN: 64500, peerASN: 64501, enableGracefulRestart: true, gracefulRestart: {enabled: false}}}
   - {apiVersion: metallb.io/v1beta2, kind: BGPPeer, metadata: {name: password-twice}, spec: {peerAddress: 203.0.113.17, myASN: 64500, peerASN: 64501, password: x, passwordSecret: {name: good}}}
-  - {apiVersion: metallb.io/v1beta2, kind: BGPPeer, metadata: {name: secret-missing}, spec: {peerAddress: 203.0.113.18, myASN: 64500, peerASN: 64501, passwordSecret: {name: none}}}
   - {apiVersion: metallb.io/v1beta2, kind: BGPPeer, metadata: {name: secret-type}, spec: {peerAddress: 203.0.113.19, myASN: 64500, peerASN: 64501, passwordSecret: {name: typed}}}
   - {apiVersion: metallb.io/v1beta2, kind: BGPPeer, metadata: {name: secret-key}, spec: {peerAddress: 203.0.113.20, myASN: 64500, peerASN: 64501, passwordSecret: {name: keyless}}}
   - {apiVersion: metallb.io/v1beta2, kind: BGPPeer, metadata: {name: same-place-1}, spec: {myASN: 64500, peerASN: 64501, peerAddress: 198.51.100.1}}

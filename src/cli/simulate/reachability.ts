@@ -1,0 +1,58 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Indexes how clients reach each address after a step of `simulate`, whichever Service causes its announcement. */
+
+import { ADDRESS_BITS, formatIp, parseIp } from '../../net/ip.ts'
+import { formatCidr, maskIp } from '../../net/prefix.ts'
+import type { SimulatedService } from './allocation.ts'
+import type { L2AnnouncementRow } from './announcements.ts'
+import type { StepSnapshot } from './simulation.ts'
+
+/** Maps each router that has a route, by its address or interface and its VRF, to a BGPPeer that sends the route. */
+type PeersByRouter = Map<string, string>
+
+export class Reachability {
+  readonly #layer2 = new Map<string, L2AnnouncementRow>()
+  readonly #routersByPrefix = new Map<string, PeersByRouter>()
+  readonly #prefixLengths = new Set<number>()
+
+  /** Indexes the announcements of `services`. `downSessions` has the sessions that carry no routes, as `NODE BGPPEER`. */
+  constructor(
+    { model, announcements }: StepSnapshot,
+    services: Iterable<SimulatedService>,
+    downSessions: ReadonlySet<string>,
+  ) {
+    const routersByPeer = new Map<string, string>()
+    for (const { name, address, interface: link, vrf } of model?.peers ?? []) {
+      routersByPeer.set(name, `${address ? formatIp(address) : link} ${vrf}`)
+    }
+
+    for (const assigned of services) {
+      const { l2, bgp } = announcements.getAnnouncements(assigned)
+      for (const row of l2) this.#layer2.set(row.ip, row)
+
+      for (const { node, peer, prefix } of bgp) {
+        if (downSessions.has(`${node} ${peer}`)) continue
+        this.#routersByPrefix.getOrInsertComputed(prefix, () => new Map()).set(routersByPeer.get(peer) ?? peer, peer)
+      }
+    }
+
+    for (const prefix of this.#routersByPrefix.keys()) this.#prefixLengths.add(Number(prefix.split('/')[1]))
+  }
+
+  /** Returns which node answers ARP or NDP requests for an address, if any does. */
+  getLayer2(address: string): L2AnnouncementRow | undefined {
+    return this.#layer2.get(address)
+  }
+
+  /** Returns the routers that have a route to an address, of any prefix length. */
+  listRouters(address: string): PeersByRouter {
+    const ip = parseIp(address)
+    if (!ip) return new Map()
+
+    const lengths = [...this.#prefixLengths].filter((length) => length <= ADDRESS_BITS[ip.family])
+    const prefixes = lengths.map((prefixBits) =>
+      formatCidr({ family: ip.family, first: maskIp(ip, prefixBits).bits, prefixBits }),
+    )
+    return new Map(prefixes.flatMap((prefix) => [...(this.#routersByPrefix.get(prefix) ?? [])]))
+  }
+}
