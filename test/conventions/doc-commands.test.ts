@@ -91,7 +91,7 @@ const CASES: Readonly<{ name: string; line: string; expected: RegExp | null }>[]
     expected: /no flag --fast/,
   },
   { name: 'an unknown top-level flag', line: 'metallb --verbose', expected: /unknown option '--verbose'/ },
-  { name: 'a missing argument of the plugin', line: 'kubectl metallb simulate > out', expected: /missing required/ },
+  { name: 'a missing argument of the plugin', line: 'kubectl metallb prefix-list > out', expected: /missing required/ },
   { name: 'an invalid flag value', line: 'kubectl metallb simulate a -o xml', expected: /'xml' is invalid/ },
   { name: 'a daemon as a command of the plugin', line: 'kubectl metallb speaker', expected: /unknown command/ },
   { name: 'an unknown command in a Pod', line: 'kubectl exec pod -- /metallb fly', expected: /unknown command 'fly'/ },
