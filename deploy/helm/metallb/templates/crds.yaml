@@ -1,5 +1,6 @@
 {{- include "metallb.defaults" . }}
 {{- if .Values.crds.enabled }}
+{{- if not .Values.crds.allowPruning }}{{ include "metallb.requireNoPruning" . }}{{ end }}
 {{- range $path, $_ := .Files.Glob "files/crds/*.yaml" }}
 {{- $crd := $.Files.Get $path | fromYaml }}
 {{- if not $.Values.plainManifests }}
