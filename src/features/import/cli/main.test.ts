@@ -286,6 +286,12 @@ const CASES: readonly ImportCase[] = [
     report: [/default\/b: .*shares its address with Services that need other nodes/],
     status: 1,
   },
+  ...['service.cilium.io/node', 'service.cilium.io/node-selector'].map((key) => ({
+    name: `stops at a Service that Cilium serves only on the nodes of ${key}`,
+    input: [LAN, l2Policy(''), service(`web, annotations: {${key}: edge}`, '10.1.0.12')],
+    report: [new RegExp(`more widely:\n  default/web: 10.1.0.12: .* ${key} selects, .* nodeSelectors`)],
+    status: 1,
+  })),
   {
     name: "keeps Cilium's pools out of kube-vip's advertisements",
     input: [
