@@ -18,7 +18,7 @@ import {
   translateKubeVipPools,
 } from './kube-vip.ts'
 import { describeKubeVipSetting } from './kube-vip-workloads.ts'
-import { type AddressChange, simulateSwitch } from './simulate-switch.ts'
+import { type AddressChange, CILIUM_NODE_ANNOTATIONS, simulateSwitch } from './simulate-switch.ts'
 import type { ImportInput } from './source-field.ts'
 import {
   CILIUM_KEY_PATTERN,
@@ -134,7 +134,8 @@ function dropServiceSettings(translation: Translation): void {
 
     for (const [key, field] of root.get('metadata', 'annotations').getEntries()) {
       const isCovered = REQUEST_ANNOTATIONS.includes(key) || COVERED_ANNOTATION_PATTERN.test(key)
-      if (isCovered || key === INTERFACE_ANNOTATION || field.value === 'false') continue
+      const isReportedElsewhere = key === INTERFACE_ANNOTATION || CILIUM_NODE_ANNOTATIONS.includes(key)
+      if (isCovered || isReportedElsewhere || field.value === 'false') continue
 
       if (key === KUBE_VIP_IGNORE_ANNOTATION) {
         translation.drop(field, 'only a loadBalancerClass exempts a Service')

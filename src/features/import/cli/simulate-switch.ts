@@ -33,6 +33,9 @@ export type SwitchOutcome = Readonly<{
 
 type SwitchSettings = Pick<SimulationSettings, 'compatibility' | 'features'>
 
+/** With these annotations, Cilium serves a Service only on the matching nodes. The first overrides the second. */
+export const CILIUM_NODE_ANNOTATIONS = ['service.cilium.io/node-selector', 'service.cilium.io/node']
+
 const PROTOCOL_NAMES = { layer2: 'ARP or NDP', bgp: 'BGP' }
 
 /** Returns what the switch would change. Throws a usage error if the resulting configuration is invalid. */
@@ -64,8 +67,26 @@ export function simulateSwitch(translation: Translation, settings: SwitchSetting
   const { model } = loadConfig(objects, { namespace: translation.input.namespace })
   // Null means that --ignore-exclude-lb is not given.
   const ignoreExcludeLabel = needsExcludedNodes ? true : null
-  const widened = compareAnnouncements(translation, kept, { model, ignoreExcludeLabel })
+  const handled = services.filter(
+    ({ service }) => service.type === 'LoadBalancer' && snapshot.services.get(service.key)?.handled,
+  )
+  const widened = [
+    ...compareAnnouncements(translation, kept, { model, ignoreExcludeLabel }),
+    ...handled.flatMap(findNodeExposure),
+  ]
   return { changes, unannounced, widened, needsExcludedNodes }
+}
+
+/**
+ * Reports a Service that Cilium's data plane serves only on some nodes. The speakers would also elect the others, and
+ * the outage would begin only when an ARP entry expires.
+ */
+function findNodeExposure({ service, addresses }: SourceService): readonly AnnouncementChange[] {
+  const key = CILIUM_NODE_ANNOTATIONS.find((candidate) => Object.hasOwn(service.annotations, candidate))
+  if (key === undefined) return []
+
+  const reason = `Cilium serves it only on the nodes that ${key} selects, but any node could announce it; give it an advertisement of its own with the same nodeSelectors`
+  return [{ service: service.key, addresses: addresses.map(formatIp), reason }]
 }
 
 /**
