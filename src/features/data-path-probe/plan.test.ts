@@ -19,6 +19,7 @@ import { NodeSubnetIndex } from '../../plan/node-subnet-index.ts'
 import {
   assignDataPathProbes,
   assignSuccessorProbes,
+  classifyLocalPods,
   isAllowedSource,
   type SuccessionCause,
   selectDataPathPorts,
@@ -162,6 +163,17 @@ const PORT_CASES: readonly Readonly<{
 for (const { name, service, endpoints = [buildReadyEndpoint('b')], nextHop = '10.0.0.1', expected } of PORT_CASES) {
   test(`selectDataPathPorts returns ${String(expected)} for ${name}`, () =>
     assert.deepEqual(selectDataPathPorts(buildService(service), endpoints, { node: 'a', nextHop }), expected))
+}
+
+for (const { name, service = {}, pods, expected } of [
+  { name: 'Pods on other nodes', pods: ['b', 'c'], expected: undefined },
+  { name: 'Pods here and elsewhere', pods: ['a', 'b'], expected: 'some' },
+  { name: 'only Pods here', pods: ['a', 'a'], expected: 'all' },
+  { name: 'session affinity', service: { hasAffinity: true }, pods: ['a', 'b'], expected: 'sticky' },
+  { name: 'the policy Local', service: { externalTrafficPolicy: 'Local' }, pods: ['a', 'b'], expected: undefined },
+] as const) {
+  test(`classifyLocalPods returns ${expected} for ${name}`, () =>
+    assert.equal(classifyLocalPods({ ...buildService({}), ...service }, pods.map(buildReadyEndpoint), 'a'), expected))
 }
 
 const SOURCE_CASES = [

@@ -145,6 +145,7 @@ export function buildProberDeps(
     isEnabled: true,
     speaker: {
       view: {
+        node: context.node,
         query: (key, query) => query(getService(key), endpoints, context),
         isOnLink: (node, ip) => networks.createContainsPredicate(ip)(node),
         decisions: () =>

@@ -12,7 +12,6 @@ import {
   DoctorFixture,
   defineService,
   hasConnectedPaths,
-  hasUncheckedPath,
   listProblems,
   runIn,
   setForwardingBroken,
@@ -62,14 +61,11 @@ test('doctor and probe-address agree with a client that connects on an eBPF data
   await runIn('node-2', PROBE_ADDRESS)
 })
 
-test('doctor lists a broken Service on an eBPF data plane as inconclusive, and exits with 2', async () => {
+test('doctor reports a broken Service on an eBPF data plane', async () => {
   await setForwardingBroken(true)
-  const broken = await fixture.waitForDoctor((doctor) =>
-    hasUncheckedPath(doctor, mention('default/web', 'no reply', 'eBPF')),
-  )
+  const broken = await fixture.waitForDoctor((doctor) => hasConnectedPaths(doctor, 0, 1))
   await fixture.assertClient(WEB, 'fails')
-  assert.deepEqual(listProblems(broken), [])
-  assert.equal(broken.exitStatus, 2, broken.text)
-  assert.match(broken.text, mention('noReplyWithEbpf'))
+  assert.match(listProblems(broken).join('\n'), /^error dataPathFailed [^\n]*Service default\/web$/)
+  assert.equal(broken.exitStatus, 1, broken.text)
   await assert.rejects(runIn('node-2', PROBE_ADDRESS), mention('eBPF', 'hide the replies'))
 })

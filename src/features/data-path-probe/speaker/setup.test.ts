@@ -65,6 +65,7 @@ async function startProber(count: number, initial: ClusterStateFields) {
     isEnabled: true,
     speaker: {
       view: {
+        node: 'b',
         query(key, query) {
           queried.push(key)
           return query(cached.service, cached.endpoints, { clusterState, node: 'b' })

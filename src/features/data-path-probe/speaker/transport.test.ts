@@ -5,11 +5,15 @@ import { SimClock } from '../../../../test/framework/fake/clock.ts'
 import { buildLink } from '../../../../test/framework/fake/link-builder.ts'
 import type { SynResult } from '../../../daemon/tcp-probe/syn-sender.ts'
 import { parseIp } from '../../../net/ip.ts'
+import type { LocalPods } from '../plan.ts'
 import { type DataPathAttemptOutcome, DataPathTransport } from './transport.ts'
 
 const TARGET = { address: '10.0.0.1', port: 80, node: 'a', nextHop: '192.168.1.1' }
 const NODE_BY_MAC: Readonly<Record<string, string>> = { 'mac-a': 'a', 'mac-c': 'c' }
 const synAckFrom = (senderMac: string): SynResult => ({ type: 'synAck', senderMac })
+const TIMEOUT: SynResult = { type: 'timeout' }
+/** A SYN without a reply, and the burst that follows it. */
+const repeatSyn = (syn: string) => Array.from({ length: 25 }, () => syn)
 
 function createTransport(replies: readonly SynResult[], arpReplies: string[], isEbpf = false) {
   const clock = new SimClock()
@@ -39,6 +43,7 @@ const CASES: readonly Readonly<{
   arpReplies?: string[]
   nextHop?: string
   isEbpf?: boolean
+  localPods?: LocalPods
   expected: DataPathAttemptOutcome
   /** The destination MAC address and the TTL of each SYN. */
   expectedSyns: readonly string[]
@@ -92,11 +97,57 @@ const CASES: readonly Readonly<{
     expectedSyns: ['mac-a 64 past tc'],
   },
   {
-    name: 'an eBPF node does not reply',
+    name: 'an eBPF node does not reply for Pods on other nodes',
     replies: [],
     isEbpf: true,
-    expected: 'noReplyWithEbpf',
+    expected: 'timeout',
     expectedSyns: ['mac-a 64 past tc'],
+  },
+  ...(['all', 'sticky'] as const).map((localPods) => ({
+    name: `an eBPF node does not reply, and the Pods on this node are ${localPods}`,
+    replies: [],
+    isEbpf: true,
+    localPods,
+    expected: 'noReplyWithEbpf' as const,
+    expectedSyns: ['mac-a 64 past tc'],
+  })),
+  {
+    name: 'an eBPF node does not reply for Pods here and elsewhere',
+    replies: [],
+    isEbpf: true,
+    localPods: 'some',
+    expected: 'timeout',
+    expectedSyns: repeatSyn('mac-a 64 past tc'),
+  },
+  {
+    name: 'direct server return hides the replies to the first SYNs',
+    replies: [TIMEOUT, TIMEOUT, synAckFrom('mac-a')],
+    isEbpf: true,
+    localPods: 'some',
+    expected: 'ok',
+    expectedSyns: repeatSyn('mac-a 64 past tc'),
+  },
+  {
+    name: 'direct server return hides the reply to the SYN with the small TTL',
+    replies: [synAckFrom('mac-c'), TIMEOUT, synAckFrom('mac-c')],
+    isEbpf: true,
+    localPods: 'some',
+    expected: 'ok',
+    expectedSyns: ['mac-a 64 past tc', ...repeatSyn('mac-a 3 past tc')],
+  },
+  {
+    name: 'an eBPF data plane replies only to the SYN with the large TTL',
+    replies: [synAckFrom('mac-c')],
+    isEbpf: true,
+    expected: 'noReplyWithEbpf',
+    expectedSyns: ['mac-a 64 past tc', 'mac-a 3 past tc'],
+  },
+  {
+    name: 'kube-proxy does not reply for a Pod on this node',
+    replies: [],
+    localPods: 'all',
+    expected: 'timeout',
+    expectedSyns: ['mac-a 64'],
   },
   {
     name: 'an eBPF node refuses',
@@ -118,13 +169,35 @@ for (const {
   arpReplies = ['mac-a'],
   nextHop = TARGET.nextHop,
   isEbpf,
+  localPods,
   expected,
   expectedSyns,
 } of CASES) {
   test(`DataPathTransport returns ${expected} if ${name}`, async () => {
     const { transport, sent } = createTransport(replies, arpReplies, isEbpf)
-    assert.equal(await transport.probe({ ...TARGET, nextHop }), expected)
+    assert.equal(await transport.probe({ ...TARGET, nextHop, localPods }), expected)
     assert.deepEqual(sent, expectedSyns)
+  })
+}
+
+for (const { name, earlier, expected } of [
+  { name: 'such a Pod has replied', earlier: [['all', ['mac-a']]], expected: 'timeout' },
+  { name: 'only a Pod of the announcer has replied', earlier: [[undefined, ['mac-a']]], expected: 'noReplyWithEbpf' },
+  {
+    name: 'another Service uses direct server return',
+    earlier: [
+      ['all', ['mac-a']],
+      [undefined, ['mac-c', 'mac-c']],
+    ],
+    expected: 'noReplyWithEbpf',
+  },
+] as const) {
+  test(`DataPathTransport returns ${expected} for a silent Pod on its own eBPF node if ${name}`, async () => {
+    const replies = earlier.flatMap(([, macs]) => macs.map(synAckFrom))
+    const { transport } = createTransport(replies, ['mac-a'], true)
+    for (const [localPods] of earlier) assert.equal(await transport.probe({ ...TARGET, localPods }), 'ok')
+
+    assert.equal(await transport.probe({ ...TARGET, localPods: 'all' }), expected)
   })
 }
 
