@@ -22,6 +22,7 @@ import type { MembershipCoordinator } from '../../../speaker/standing/coordinato
 import {
   assignDataPathProbes,
   assignSuccessorProbes,
+  classifyLocalPods,
   isAllowedSource,
   SUCCESSION_CAUSES,
   type SuccessionCause,
@@ -44,7 +45,7 @@ export type DataPathProberDeps = Readonly<{
   /** The value of --data-path-probes. */
   isEnabled: boolean
   speaker: Readonly<{
-    view: Pick<Speaker['view'], 'query' | 'isOnLink' | 'decisions'>
+    view: Pick<Speaker['view'], 'node' | 'query' | 'isOnLink' | 'decisions'>
     services: Speaker['services']
     observe: Speaker['observe']
   }>
@@ -229,7 +230,8 @@ function createTargetLister(
 
       const revision = computeRevision(cached)
       const hasUnprobedPort = ports.length < service.ports.length
-      return ports.map((port) => ({ ...assignment, port, revision, hasUnprobedPort, outcome: 'pending' }))
+      const localPods = classifyLocalPods(service, endpoints, view.node)
+      return ports.map((port) => ({ ...assignment, port, revision, hasUnprobedPort, localPods, outcome: 'pending' }))
     })
   }
 }

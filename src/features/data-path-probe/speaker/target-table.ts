@@ -10,7 +10,7 @@ import {
   type DataPathSkipReason,
   isDataPathFailure,
 } from '../../../findings/data-path-result.ts'
-import type { DataPathAssignment } from '../plan.ts'
+import type { DataPathAssignment, LocalPods } from '../plan.ts'
 import { FlapDetector } from './flap-detector.ts'
 import { DataPathSchedule, formatPathKey } from './schedule.ts'
 import type { DataPathAttemptOutcome } from './transport.ts'
@@ -24,6 +24,7 @@ export type DataPathTargetSpec = DataPathAssignment &
     revision: number
     /** Whether the Service also has a port that is not probed, such as a UDP port, and may work without this one. */
     hasUnprobedPort?: boolean | undefined
+    localPods?: LocalPods | undefined
   }>
 
 export type DataPathTarget = Omit<DataPathTargetSpec, 'outcome'> &
@@ -304,6 +305,7 @@ function createTarget(service: string, spec: DataPathTargetSpec): DataPathTarget
     port,
     revision,
     hasUnprobedPort,
+    localPods: spec.localPods,
     outcome,
     probedAtMs: 0,
   }
@@ -321,6 +323,7 @@ function isSameTarget(target: DataPathTarget, spec: DataPathTargetSpec): boolean
     'port',
     'revision',
     'hasUnprobedPort',
+    'localPods',
   ] as const
   const hasSameFields = fields.every((field) => target[field] === spec[field])
   if (!hasSameFields) return false

@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Sends a data path probe through an announcing node: selects the link and the source, and resolves the node's MAC. */
 
-import type { SynSender } from '../../../daemon/tcp-probe/syn-sender.ts'
+import type { SynRequest, SynResult, SynSender } from '../../../daemon/tcp-probe/syn-sender.ts'
 import type { DataPathFailure } from '../../../findings/data-path-result.ts'
 import type { Clock } from '../../../lib/clock.ts'
 import { type Ip, parseIp } from '../../../net/ip.ts'
 import type { Link } from '../../../net/links.ts'
 import { findOnLinkInterface } from '../../../net/on-link.ts'
 import type { ProbeQueue } from '../../../speaker/address-probe/probe-queue.ts'
-import type { DataPathAssignment } from '../plan.ts'
+import type { DataPathAssignment, LocalPods } from '../plan.ts'
 
 export type DataPathTransportOptions = Readonly<{
   probeQueue: Pick<ProbeQueue, 'links' | 'probe' | 'waitForSlot'>
@@ -26,8 +26,8 @@ export type DataPathTransportOptions = Readonly<{
  * The result of a single probe.
  * - `noPeerOnLink`: this node does not reach the announcing node on any link.
  * - `pending`: this node could not open a socket.
- * - `noReplyWithEbpf` replaces `timeout` on an eBPF data plane, where a working Service may not reply either. With
- *   direct server return, the reply of a Pod on this node never appears on an interface.
+ * - `noReplyWithEbpf` replaces `timeout` where a working Service may not reply either. On an eBPF data plane with direct
+ *   server return, the reply of a Pod on this node never appears on an interface.
  */
 export type DataPathAttemptOutcome =
   'ok' | 'noPeerOnLink' | 'noReplyWithEbpf' | 'pending' | Exclude<DataPathFailure, 'intermittent'>
@@ -44,10 +44,14 @@ const SUCCESSOR_RESOLVE_ATTEMPTS = 3
  * a router. A node that balances flows does not pass a SYN with this TTL on to another balancing node.
  */
 const DIRECT_PATH_TTL = 3
+/** Even if three of four Pods are on this node, only one in a thousand bursts of this many SYNs misses the fourth. */
+const SYNS_TO_REACH_REMOTE_POD = 24
 
 export class DataPathTransport {
   /** Set once a Pod's node has replied directly. The replies of Pods on this node then never appear on the link. */
   hasSeenDirectServerReturn = false
+  /** Set once a Pod on this node has replied, so that the data plane does not always hide such replies. */
+  #hasSeenLocalPodReply = false
   readonly #options: DataPathTransportOptions
   /** The MAC addresses of the probed nodes, by node and interface index. */
   readonly #macs = new Map<string, ResolvedMac>()
@@ -73,23 +77,27 @@ export class DataPathTransport {
    * have replied to ARP or NDP in the last seconds, so that a fault of this node's own link is not blamed on that node.
    */
   async probe(
-    target: Destination & Readonly<{ port: number }>,
+    target: Destination & Readonly<{ port: number; localPods?: LocalPods | undefined }>,
     { verifiesLink = false } = {},
   ): Promise<DataPathAttemptOutcome> {
-    const { sender, probeQueue, findNode, isEbpf } = this.#options
+    const { probeQueue, findNode, isEbpf } = this.#options
     const path = this.findPath(target)
     const mac = path && (await this.#resolveMac(target, path.link, { mustBeRecent: verifiesLink }))
     if (!path || !mac) return 'noPeerOnLink'
 
     const request = { ...path, mac, port: target.port, bypassesTc: isEbpf() }
+    const hiddenPods = this.#mayHideLocalReplies(request) ? target.localPods : undefined
+
     // A node that balances flows could pass the SYN on to another balancing node. The small TTL prevents that.
-    let result = await sender.send(target.isBalanced ? { ...request, ttl: DIRECT_PATH_TTL } : request)
+    let result = await this.#send(target.isBalanced ? { ...request, ttl: DIRECT_PATH_TTL } : request, hiddenPods)
+    if (result.type === 'timeout' && hiddenPods && hiddenPods !== 'some') return 'noReplyWithEbpf'
+    this.#hasSeenLocalPodReply ||= result.type === 'synAck' && hiddenPods === 'all'
 
     // The reply may have bypassed the probed node. A switch floods a frame for a node that it cannot reach, and the
     // bridge of another node may pass that frame to kube-proxy. A reply from another MAC address therefore counts only
     // if the probed node still answers ARP or NDP.
-    const isFromOtherMac = result.type === 'synAck' && findNode(result.senderMac) !== target.node
-    if (isFromOtherMac) {
+    const isFromOtherMac = (reply: SynResult) => reply.type === 'synAck' && findNode(reply.senderMac) !== target.node
+    if (isFromOtherMac(result)) {
       const recentMac = await this.#resolveMac(target, path.link, { mustBeRecent: true })
       if (!recentMac) return 'noPeerOnLink'
     }
@@ -102,13 +110,28 @@ export class DataPathTransport {
     const isFromOtherNode = replyingNode !== null && replyingNode !== target.node
     if (isFromOtherNode) {
       await probeQueue.waitForSlot()
-      result = await sender.send({ ...request, ttl: DIRECT_PATH_TTL })
-      this.hasSeenDirectServerReturn ||= result.type === 'synAck' && findNode(result.senderMac) !== target.node
+      result = await this.#send({ ...request, ttl: DIRECT_PATH_TTL }, hiddenPods)
+      // The Service has just replied, and it is unknown how many hops an eBPF data plane needs.
+      if (result.type === 'timeout' && request.bypassesTc) return 'noReplyWithEbpf'
+      this.hasSeenDirectServerReturn ||= isFromOtherMac(result)
     }
 
     if (result.type === 'notSent') return 'pending'
-    if (result.type === 'timeout' && request.bypassesTc) return 'noReplyWithEbpf'
     return result.type === 'synAck' ? 'ok' : result.type
+  }
+
+  #mayHideLocalReplies({ bypassesTc = false }: SynRequest): boolean {
+    return bypassesTc && (this.hasSeenDirectServerReturn || !this.#hasSeenLocalPodReply)
+  }
+
+  /** Sends a SYN. If it may have reached a Pod whose reply is hidden, enough SYNs follow to reach one of the others. */
+  async #send(request: SynRequest, hiddenPods: LocalPods | undefined): Promise<SynResult> {
+    const { sender } = this.#options
+    const first = await sender.send(request)
+    if (first.type !== 'timeout' || hiddenPods !== 'some') return first
+
+    const results = await Promise.all(Array.from({ length: SYNS_TO_REACH_REMOTE_POD }, () => sender.send(request)))
+    return results.find(({ type }) => type === 'synAck') ?? results.find(({ type }) => type !== 'timeout') ?? first
   }
 
   /** Forgets all MAC addresses. Call it when the members change, so that those of removed nodes do not accumulate. */
