@@ -79,6 +79,35 @@ for (const { name, pods } of [
   })
 }
 
+test("an address moves to a node's first Pod only after kube-proxy had time to sync", async () => {
+  const cluster = await SimSpeakerCluster.startAll({ nodes: 2, services: 0 })
+  putService(cluster, 'web')
+  await assertOwner(cluster, SECOND)
+
+  putService(cluster, 'web', { ready: true })
+
+  await assertOwner(cluster, SECOND)
+  await cluster.advance(500)
+  await assertOwner(cluster, FIRST)
+})
+
+test("a node's first Pod gets the address at once when the last other Pod terminates", async () => {
+  const cluster = await SimSpeakerCluster.startAll({ nodes: 2, services: 0 })
+  const [service, slice] = buildServiceObjects(IP, {}, { isLocal: true })
+  assert.ok(service && slice)
+  const onFirst = (conditions: object) => ({ addresses: ['10.1.0.1'], nodeName: FIRST, conditions })
+  const onSecond = { addresses: ['10.1.0.2'], nodeName: SECOND, conditions: { ready: true } }
+  cluster.api.put(service)
+  cluster.api.put({ ...slice, endpoints: [onFirst({ ready: true })] })
+  await assertOwner(cluster, FIRST)
+
+  cluster.api.put({ ...slice, endpoints: [onFirst({ ready: true }), onSecond] })
+  await cluster.advance(100)
+  cluster.api.put({ ...slice, endpoints: [onFirst(TERMINATING), onSecond] })
+
+  await assertOwner(cluster, SECOND)
+})
+
 test('an address stays on a node where one of two ready Pods terminates', async () => {
   const cluster = await SimSpeakerCluster.startAll({ nodes: 2, services: 0 })
   putService(cluster, 'web', { ready: true }, { ready: true })
