@@ -16,10 +16,12 @@ const PAUSE_MS = 6000
 export class SimProbedNetwork {
   readonly clock = new SimClock()
   readonly prober = new NodeProber({
-    network: { connectStream: (_address, { timeoutMs }) => this.#connect(timeoutMs) },
+    network: { connectStream: ({ address }, { timeoutMs }) => this.#connect(address, timeoutMs) },
     clock: this.clock,
     isLinkDown: () => this.#result === 'linkDown',
   })
+  /** The addresses whose probes have a result of their own. */
+  readonly resultsByAddress = new Map<string, ProbeResult>()
   probeCount = 0
   #result: ProbeResult = 'refused'
 
@@ -29,12 +31,12 @@ export class SimProbedNetwork {
     await this.clock.advance(durationMs)
   }
 
-  async #connect(timeoutMs: number): Promise<never> {
+  async #connect(address: string, timeoutMs: number): Promise<never> {
     this.probeCount++
     // A probe that a test has just caused gets the result of the next `advance`.
     await sleep(this.clock, 0)
 
-    const result = this.#result
+    const result = this.resultsByAddress.get(address) ?? this.#result
     const code = result === 'linkDown' || result === 'paused' ? 'timeout' : result
     if (code === 'timeout') await sleep(this.clock, result === 'paused' ? PAUSE_MS : timeoutMs)
     throw new OperationalError({ code }, code)

@@ -16,6 +16,7 @@ function createTracker(
 ): SilentNodeTracker {
   return new SilentNodeTracker({
     nodeProber: network.prober,
+    witnesses: { watch: () => () => {} },
     isApiUnavailable: () => false,
     clock: network.clock,
     log: createLog('none'),
