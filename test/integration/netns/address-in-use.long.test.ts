@@ -8,18 +8,24 @@ import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { after, before, test } from 'node:test'
 import { isDeepStrictEqual } from 'node:util'
+import type { Finding } from '../../../src/findings/finding.ts'
 import { getNestedList } from '../../../src/lib/unstructured.ts'
 import type { Manifest } from '../../framework/apiserver/api-client.ts'
 import { applyManifests } from '../../framework/apiserver/apply-manifests.ts'
 import { getIngressIp, SERVICES_PATH } from '../../framework/apiserver/controller-fixture.ts'
 import { LAUNCHER, MetallbProcess } from '../../framework/apiserver/metallb-process.ts'
-import { buildMetallbObject, buildPool, buildService } from '../../framework/apiserver/object-builders.ts'
+import {
+  buildEndpointSlice,
+  buildMetallbObject,
+  buildPool,
+  buildService,
+} from '../../framework/apiserver/object-builders.ts'
 import { createScratchDirectory } from '../../framework/apiserver/scratch-directory.ts'
 import { MemberlistFixture, NODE_NAMES } from '../../framework/apiserver/speaker-memberlist-fixture.ts'
 import { waitForObject } from '../../framework/apiserver/wait-for-objects.ts'
 import { mention } from '../../framework/mention.ts'
 import { runIp } from '../../framework/netns/network-namespace.ts'
-import { pollUntil } from '../../framework/netns/poll.ts'
+import { eventually, pollUntil } from '../../framework/netns/poll.ts'
 
 const STATES = '/apis/metallb.io/v1beta1/namespaces/metallb-system/configurationstates'
 const TIMEOUT_MS = 30_000
@@ -161,4 +167,19 @@ test('a speaker reports the networks of its interfaces when it gets a second car
     { name: 'eth1', networks: ['203.0.113.0/24'] },
   ]
   await waitForStatus('node-2', 'layer2Interfaces', (interfaces) => isDeepStrictEqual(interfaces, expected))
+})
+
+test('doctor names a card without an address in a note', async () => {
+  await fixture.getSpeaker('node-1').kill()
+  runIp('-n', 'node-2', 'link', 'add', 'eth2', 'up', 'type', 'veth', 'peer', 'name', 'clients', 'netns', 'client')
+  runIp('-n', 'client', 'link', 'set', 'clients', 'up')
+  await applyManifests(fixture.server.client, [buildEndpointSlice('early', ['node-2'])])
+
+  await eventually(() => {
+    const command = `${LAUNCHER} doctor -o json --kubeconfig ${fixture.server.kubeconfig} || true`
+    const { findings } = JSON.parse(execFileSync('sh', ['-c', command], { encoding: 'utf8' }))
+    const note = findings.find(({ code }: Finding) => code === 'fallbackInterface')
+    assert.equal(note?.severity, 'note')
+    assert.match(note.message, mention('eth2', 'spec.interfaces'))
+  })
 })
