@@ -85,6 +85,7 @@ data:
     - ^nodelocaldns.*
     - ^lxc.*
     - ^nerdctl.*
+    - ^cilium_.*
 ---
 # Source: metallb/templates/crds.yaml
 apiVersion: apiextensions.k8s.io/v1
