@@ -29,7 +29,7 @@ import {
 } from '../framework/take-over/take-over-steps.ts'
 
 /** The upstream MetalLB versions to test. metallb-ts is installed after each of them. */
-const VERSIONS = (process.env['OLD_VERSIONS'] ?? '0.13.12 0.16.1').split(' ')
+const VERSIONS = (process.env['OLD_VERSIONS'] ?? '0.13.12 0.16.2').split(' ')
 /** Helm 3 has no server-side apply, and rejects this flag. */
 const ROLLBACK_FLAGS = process.env['METALLB_HELM'] === '3' ? [] : ['--force-conflicts']
 
@@ -83,7 +83,7 @@ test('the next helm upgrade removes the leftover FRR objects, and no Helm comman
     '-o',
     'jsonpath={.items[*].data.daemons}',
   )
-  assert.equal(startup, VERSIONS.at(-1) === '0.16.1' ? 'bgpd=yes' : '')
+  assert.equal(startup, VERSIONS.at(-1)?.startsWith('0.16.') ? 'bgpd=yes' : '')
 
   await runHelm(fixture, HELM, 'upgrade', 'metallb', CHART)
   assert.doesNotMatch(await listNames(leftOvers), /frr-k8s/)

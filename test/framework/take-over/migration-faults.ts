@@ -25,7 +25,7 @@ import {
 } from './take-over-fixture.ts'
 import { CHART, HELM, readPreservedState } from './take-over-steps.ts'
 
-export const FRR_K8S_VERSION = '0.16.1'
+export const FRR_K8S_VERSION = '0.16.2'
 
 const LOCAL_SERVICE_IP = '198.51.100.2'
 const LOCAL_SERVICE = buildService(

@@ -43,6 +43,9 @@ export const CHART = CHART_UNDER_TEST
 export const HELM = ensureHelmBinary()
 /** Longest acceptable outage. Some connections break when a node or a route changes, but never all of them. */
 const MAX_OUTAGE_MS = 2000
+/** Two nodes may answer while an address moves. With two memberlists, they do so for most of the rollout. */
+const MAX_DUAL_OWNERSHIP_MS = 5000
+const ARP_INTERVAL_MS = 20
 const SYSTEM = '/apis/apps/v1/namespaces/metallb-system'
 export const KINDS = 'ipaddresspools,l2advertisements,bgpadvertisements,bgppeers'
 
@@ -154,8 +157,9 @@ async function waitForSpeakerRollout(fixture: MigrationFixture): Promise<void> {
 }
 
 /**
- * Runs `work` under client traffic and asserts that requests are lost only at path changes, and that no outage reaches
- * MAX_OUTAGE_MS. Returns the lowest number of next hops that a router had.
+ * Runs `work` under client traffic and asserts that requests are lost only at path changes, that no outage reaches
+ * MAX_OUTAGE_MS, and that the Layer 2 address does not keep two owners. Returns the lowest number of next hops that a
+ * router had.
  */
 async function runUnderTraffic(
   fixture: MigrationFixture,
@@ -168,7 +172,7 @@ async function runUnderTraffic(
     stalls.stop()
     context.diagnostic(`${label}: ${stalls.describe()}`)
   })
-  const prober = new ArpProber(fixture.probeHost, [L2_SERVICE_IP], 20_000)
+  const prober = new ArpProber(fixture.probeHost, [L2_SERVICE_IP], ARP_INTERVAL_MS * 1000)
   await prober.waitUntilReady()
   const l2Traffic = await startTraffic(fixture, `http://${L2_SERVICE_IP}/`)
   const bgpTraffic = await startTraffic(fixture, `http://${BGP_SERVICE_IP}/`)
@@ -183,7 +187,9 @@ async function runUnderTraffic(
   const [layer2, bgp, control] = await stopTraffic()
   stalls.stop()
   await prober.flush()
-  const arpGapMs = prober.record.measureMaxReplyGapMs(L2_SERVICE_IP, { fromMs, toMs: monotonicMs() - 100 })
+  const span = { fromMs, toMs: monotonicMs() - 100 }
+  const arpGapMs = prober.record.measureMaxReplyGapMs(L2_SERVICE_IP, span)
+  const dualMs = prober.record.measureDualOwnershipMs(L2_SERVICE_IP, span, 2 * ARP_INTERVAL_MS)
   await prober.stop()
   const changes = fixture.routeMonitors.flatMap((router) => router.changes).filter(({ atMs }) => atMs >= startMs)
   const minNextHops = Math.min(...changes.map(({ count }) => count))
@@ -192,8 +198,10 @@ async function runUnderTraffic(
   context.diagnostic(
     `${label}: ${seconds} s; Layer 2: ${formatTrafficStats(layer2)}, while the address moved ${moves.length} times; ` +
       `BGP: ${formatTrafficStats(bgp)}, while routes changed ${changes.length} times, through at least ${minNextHops} of 3 nodes; ` +
-      `longest outages ${layer2.maxGapMs} and ${bgp.maxGapMs} ms; ARP requests went unanswered for ${arpGapMs.toFixed(0)} ms`,
+      `longest outages ${layer2.maxGapMs} and ${bgp.maxGapMs} ms; ARP requests went unanswered for ${arpGapMs.toFixed(0)} ms, ` +
+      `and two nodes answered for ${dualMs.toFixed(0)} ms`,
   )
+  assert.ok(dualMs < MAX_DUAL_OWNERSHIP_MS, `two nodes answered for ${dualMs} ms`)
   assertLossOnlyAtPathChanges(fixture, layer2, bgp)
   for (const { maxGapMs } of [layer2, bgp]) {
     assert.ok(maxGapMs - control.maxGapMs < MAX_OUTAGE_MS, `no response for ${maxGapMs} ms`)

@@ -25,7 +25,7 @@ import { createReaderShell } from '../../framework/tutorials/start-fixture.ts'
 import { EXAMPLE, startArgoCd, syncWithPruning, waitForSync } from './argo-cd-fixture.ts'
 
 const SPEAKER_ACCOUNT = 'system:serviceaccount:metallb-system:metallb-speaker'
-const VERSION = '0.16.1'
+const VERSION = '0.16.2'
 /** The path of MetalLB's chart, both in the repository and in the reader's directory. */
 const METALLB_CHART = 'metallb/metallb'
 

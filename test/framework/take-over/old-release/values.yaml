@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# 0.13.12, 0.14.9, 0.15.3 or 0.16.1
+# 0.13.12, 0.14.9, 0.15.3, 0.16.1 or 0.16.2
 version: ""
 # Tags of our images.
 tag: ""

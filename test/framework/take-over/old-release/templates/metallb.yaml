@@ -57,20 +57,23 @@ spec:
               valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
             - name: METALLB_ML_BIND_ADDR
               valueFrom: {fieldRef: {fieldPath: status.podIP}}
-            - {name: METALLB_ML_SECRET_KEY_PATH, value: /etc/ml_secret_key}
+            - {name: METALLB_ML_SECRET_KEY_PATH, value: /derived}
+            {{- $imports := list (printf "data:text/javascript;base64,%s" (include "deriveKey" . | b64enc)) }}
             {{- if .Values.native }}
-            - {name: NODE_OPTIONS, value: --import=/native/bgp.mjs}
+            {{- $imports = append $imports "/native/bgp.mjs" }}
             {{- else }}
             - {name: METALLB_BGP_TYPE, value: {{ $hasFrrK8s | ternary "frr-k8s" "frr" }}}
             {{- if semverCompare "<0.14.0" .Values.version }}
             # MetalLB's speakers leave the ring when they are told to end. This one is killed before, as on a busy node.
-            - {name: NODE_OPTIONS, value: "--import=data:text/javascript,process.on('SIGTERM',()=>process.reallyExit(1))"}
+            {{- $imports = append $imports "data:text/javascript,process.on('SIGTERM',()=>process.reallyExit(1))" }}
             {{- end }}
             {{- end }}
+            - {name: NODE_OPTIONS, value: "--import={{ join " --import=" $imports }}"}
           readinessProbe: {httpGet: {path: /readyz, port: 17472, host: 127.0.0.1}, initialDelaySeconds: 2, periodSeconds: 1}
           securityContext: {capabilities: {drop: [ALL], add: [NET_RAW]}}
           volumeMounts:
             - {name: memberlist, mountPath: /etc/ml_secret_key}
+            - {name: derived, mountPath: /derived}
             - {name: objects, mountPath: /objects}
             {{- if .Values.native }}
             - {name: native, mountPath: /native}
@@ -85,6 +88,7 @@ spec:
         {{- end }}
       volumes:
         - {name: memberlist, secret: {secretName: metallb-memberlist}}
+        - {name: derived, emptyDir: {}}
         - {name: objects, configMap: {name: old-objects}}
         {{- if .Values.native }}
         - {name: native, configMap: {name: native-bgp}}
@@ -120,3 +124,20 @@ webhooks:
     rules:
       - {apiGroups: [metallb.io], apiVersions: [{{ $version }}], operations: [CREATE, UPDATE], resources: [{{ eq $name "community" | ternary "communities" (printf "%ss" $name) }}]}
   {{- end }}
+{{- /*
+A script that gives the speaker the memberlist key of this version of MetalLB as its secret. A secret of 32 bytes is its
+own padded key, so the speaker uses that key, and cannot read the other version's. Like MetalLB, it misses later changes.
+MetalLB 0.13 cuts the key to 16 bytes, which our speaker cannot imitate.
+*/}}
+{{- define "deriveKey" }}
+import { createHash } from 'node:crypto'
+import { readFileSync, renameSync, writeFileSync } from 'node:fs'
+const secret = readFileSync('/etc/ml_secret_key/secretkey')
+{{- if semverCompare ">=0.16.2" .Values.version }}
+const key = createHash('sha256').update(secret).digest()
+{{- else }}
+const key = Buffer.concat([secret, createHash('sha256').digest()]).subarray(0, 32)
+{{- end }}
+writeFileSync('/derived/next', key)
+renameSync('/derived/next', '/derived/secretkey')
+{{- end }}
