@@ -322,3 +322,15 @@ test('FallbackResponder does not override the neighbor advertisement of another 
 
   assert.partialDeepStrictEqual(frames, [{ target: ipv6.vip, destination: CLIENT_MAC, override: false }])
 })
+
+test('FallbackResponder notifies every listener when an interface becomes a fallback', async () => {
+  const [ipv4] = FAMILIES
+  const { responder, clock } = setUp(ipv4, [buildCard(1, { addresses: [ipv4.wide] }), buildCard(CLIENTS)])
+  const notified: string[] = []
+  responder.fallback.onChange(() => notified.push('first'))
+  responder.fallback.onChange(() => notified.push('second'))
+
+  await clock.advance(1000)
+
+  assert.deepEqual(notified, ['first', 'second'])
+})
