@@ -9,6 +9,7 @@
  * - The request is not part of a duplicate address detection, whose sender would give up the address.
  */
 import type { Clock } from '../lib/clock.ts'
+import { Listeners } from '../lib/listeners.ts'
 import type { Log } from '../lib/log.ts'
 import { formatIp } from '../net/ip.ts'
 import type { Link } from '../net/links.ts'
@@ -57,16 +58,16 @@ export class FallbackResponder {
   readonly #interfaces = new Map<string, { readonly addresses: Map<string, AddressState>; hasClients: boolean }>()
   /** The clients that are asking, by interface, address and MAC address. The least recent one comes first. */
   readonly #requests = new Map<string, Readonly<{ firstMs: number; lastMs: number }>>()
-  #listener: () => void = () => {}
+  readonly #changeListeners = new Listeners()
   #isPeerMac: (mac: string) => boolean = () => false
 
   constructor(options: FallbackResponderOptions) {
     this.#options = options
   }
 
-  /** Sets the listener that is called when the result of `list` has changed. */
+  /** Adds a listener that is called when the result of `list` has changed. */
   onChange(listener: () => void): void {
-    this.#listener = listener
+    this.#changeListeners.add(listener)
   }
 
   /** Sets the predicate that recognizes the MAC addresses of the other speakers. */
@@ -101,7 +102,7 @@ export class FallbackResponder {
       addresses.getOrInsert(ip, { sinceMs, probedMs: -Infinity, yieldsUntilMs: -Infinity })
     }
 
-    if (hasListChanged) this.#listener()
+    if (hasListChanged) this.#changeListeners.emit()
   }
 
   /** Handles an ARP or NDP frame that has arrived on a fallback interface. */
@@ -159,7 +160,7 @@ export class FallbackResponder {
     if (result !== 'sent' || iface.hasClients) return
 
     iface.hasClients = true
-    this.#listener()
+    this.#changeListeners.emit()
   }
 
   /** Records a client's request, and returns since when the client has been asking, but no time before `notBeforeMs`. */
