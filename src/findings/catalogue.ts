@@ -109,6 +109,7 @@ const ENTRIES = {
     allowedCommand: /^sysctl -w( net\.ipv4\.conf\.[\w/@-]+\.rp_filter=2)+$/,
     pollIntervalMs: POLL_INTERVAL_MS,
   },
+  bridgeNetfilter: { severity: 'warning' },
   addressConflict: { severity: 'error', causedBy: ['duplicateNodeAddress'] },
   hostPortInUse: { severity: 'warning', expectedDuring: ['ownRestartOrDrain'], pollIntervalMs: POLL_INTERVAL_MS },
   bfdNotOpened: { severity: 'warning', pollIntervalMs: POLL_INTERVAL_MS },

@@ -2,7 +2,7 @@
 /** Reads the routes, neighbors and sysctls of this network namespace from procfs (proc_net(5), ip-sysctl). */
 import { readFileSync } from 'node:fs'
 import { endianness } from 'node:os'
-import { formatIp, type IpFamily } from '../net/ip.ts'
+import { formatIp, type Ip, type IpFamily } from '../net/ip.ts'
 import { decodeIpFromBytes } from '../net/ip-bytes.ts'
 
 const IPV4_CONF_DIR = '/proc/sys/net/ipv4/conf'
@@ -58,17 +58,34 @@ export function readDefaultRouteInterface(): string | null {
 
 /** Returns whether a route other than a default route leads through a gateway on this link. */
 export function hasSpecificGatewayRoute(link: string, family: IpFamily): boolean {
+  return listSpecificGatewayRoutes(link, family).length > 0
+}
+
+/** Returns the gateways of the routes on this link, other than default routes. An address may be repeated. */
+export function readSpecificGateways(link: string, family: IpFamily): readonly string[] {
+  return listSpecificGatewayRoutes(link, family).map((row) => formatIp(parseGateway(row, family)))
+}
+
+function listSpecificGatewayRoutes(link: string, family: IpFamily): readonly Row[] {
   if (family === 'ipv4') {
     const columns = IPV4_ROUTE_COLUMNS
-    return parseRows(readOrEmpty(ROUTES_PATH)).some(
+    return parseRows(readOrEmpty(ROUTES_PATH)).filter(
       (row) => row[columns.link] === link && isNonZero(row[columns.gateway]) && isNonZero(row[columns.mask]),
     )
   }
 
   const columns = IPV6_ROUTE_COLUMNS
-  return parseRowsWithoutHeading(readOrEmpty(IPV6_ROUTES_PATH)).some(
+  return parseRowsWithoutHeading(readOrEmpty(IPV6_ROUTES_PATH)).filter(
     (row) => row[columns.link] === link && isNonZero(row[columns.gateway]) && isNonZero(row[columns.prefixBits]),
   )
+}
+
+function parseGateway(row: Row, family: IpFamily): Ip {
+  if (family === 'ipv6') return decodeIpFromBytes(Buffer.from(row[IPV6_ROUTE_COLUMNS.gateway] ?? '', 'hex'), family)
+
+  // The kernel prints an IPv4 address in host byte order: 192.0.2.1 is 010200C0 on a little-endian machine.
+  const bytes = Buffer.from(row[IPV4_ROUTE_COLUMNS.gateway] ?? '', 'hex')
+  return decodeIpFromBytes(endianness() === 'LE' ? bytes.toReversed() : bytes, family)
 }
 
 function isNonZero(hex = ''): boolean {
@@ -102,17 +119,10 @@ export function parseDefaultGateways(routes: string, routes6: string, link?: str
   const usesLink = (row: Row) => link === undefined || row.includes(link)
 
   const ipv4Routes = parseDefaultRoutes(routes).filter(usesLink)
-  const ipv4Gateways = ipv4Routes.map((row) => {
-    // The kernel prints an IPv4 address in host byte order: 192.0.2.1 is 010200C0 on a little-endian machine.
-    const bytes = Buffer.from(row[IPV4_ROUTE_COLUMNS.gateway] ?? '', 'hex')
-    return decodeIpFromBytes(endianness() === 'LE' ? bytes.toReversed() : bytes, 'ipv4')
-  })
+  const ipv4Gateways = ipv4Routes.map((row) => parseGateway(row, 'ipv4'))
 
   const ipv6Routes = parseRowsWithoutHeading(routes6).filter((row) => usesLink(row) && isIpv6DefaultRoute(row))
-  const ipv6Gateways = ipv6Routes.map((row) => {
-    const bytes = Buffer.from(row[IPV6_ROUTE_COLUMNS.gateway] ?? '', 'hex')
-    return decodeIpFromBytes(bytes, 'ipv6')
-  })
+  const ipv6Gateways = ipv6Routes.map((row) => parseGateway(row, 'ipv6'))
 
   // A route without a gateway has the zero address in that column.
   return [...ipv4Gateways, ...ipv6Gateways].filter(({ bits }) => bits !== 0n).map(formatIp)

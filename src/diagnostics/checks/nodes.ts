@@ -34,7 +34,7 @@ export const NODE_CHECKS: readonly DoctorCheck[] = [
   createSpeakerCheck({
     group: 'nodes',
     subject: 'Links and default gateway',
-    codes: ['mtuMismatch', 'packetLoss', 'defaultGatewayUnreachable'],
+    codes: ['mtuMismatch', 'bridgeNetfilter', 'packetLoss', 'defaultGatewayUnreachable'],
   }),
   createSpeakerCheck({
     group: 'nodes',

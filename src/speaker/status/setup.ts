@@ -19,6 +19,7 @@ import { listUnresolvedGateways } from '../../os/neighbors.ts'
 import { createFreeAddressScanner } from '../address-probe/free-address-scan-setup.ts'
 import type { CheckpointHealth } from '../checkpoint/checkpoint-health.ts'
 import type { SpeakerComponents, SpeakerContext } from '../feature.ts'
+import { checkBridgeNetfilter } from '../node-checks/bridge-netfilter.ts'
 import { collectNodeFindings } from '../node-checks/collect-findings.ts'
 import { checkGossipPort } from '../node-checks/gossip-port-check.ts'
 import { startLinkHealthChecks } from '../node-checks/link-health.ts'
@@ -197,7 +198,7 @@ function startNodeCheck(
 
   const check = new NodeCheckRunner({
     clock,
-    runChecks: () => collectNodeFindings(components, portConflicts()),
+    runChecks: () => [...collectNodeFindings(components, portConflicts()), ...checkBridgeNetfilter(components)],
     report: (findings) => reporter.state.setFindings(findings),
   })
 
@@ -207,6 +208,13 @@ function startNodeCheck(
   bgpAnnouncer.onSession((sessionEvent) => {
     reporter.onSessionEvent(sessionEvent)
     if (sessionEvent.type !== 'failed') check.trigger()
+  })
+
+  // Only the check of br_netfilter depends on the Services and their Pods.
+  speaker.observe({
+    onPlanned() {
+      if (links.list().some(({ isBridged }) => isBridged)) check.trigger()
+    },
   })
 
   links.onChange(() => check.trigger())
