@@ -81,16 +81,6 @@ const CASES: readonly Readonly<{ name: string; objects: readonly KubeObject[]; e
     expected: ['spec.interface conflictingPeerAddress'],
   },
   {
-    name: 'loadConfig rejects a line break in interface',
-    objects: buildPeerObjects({ peerAddress: unset, interface: 'eth0\r' }),
-    expected: ['spec.interface invalidDeviceName'],
-  },
-  {
-    name: 'loadConfig rejects a line break in vrf',
-    objects: buildPeerObjects({ vrf: 'red\n' }),
-    expected: ['spec.vrf invalidDeviceName'],
-  },
-  {
     name: 'loadConfig rejects a hostname as peerAddress',
     objects: buildPeerObjects({ peerAddress: 'router1' }),
     expected: ['spec.peerAddress invalidIp'],
@@ -740,4 +730,15 @@ const COMMUNITIES: readonly Readonly<{ name: string; objects: readonly KubeObjec
 for (const { name, objects, expected } of COMMUNITIES) {
   test(`when validating the BGP configuration, loadConfig ${name}`, () =>
     assert.deepEqual(loadTestConfig(...objects).problems.map(summarizeProblem), expected))
+}
+
+for (const { key, spec } of [
+  { key: 'vrf', spec: { vrf: 'red\n' } },
+  { key: 'interface', spec: { peerAddress: unset, interface: 'eth0\r' } },
+]) {
+  test(`loadConfig only warns about a stored line break in ${key}, so that the other peers keep their sessions`, () => {
+    const { problems } = loadTestConfig(buildPeerObject('p', spec))
+
+    assert.deepEqual(problems.map(summarizeProblem), [`warning BGPPeer/p spec.${key} invalidDeviceName`])
+  })
 }
