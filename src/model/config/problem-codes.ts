@@ -25,7 +25,6 @@ export const CONFIG_PROBLEM_CODES = [
   'multihopToInternalPeer',
   'missingPeerAddress',
   'conflictingPeerAddress',
-  'invalidDeviceName',
   'invalidIp',
   'invalidDuration',
   'invalidHoldTime',
@@ -55,6 +54,7 @@ export const CONFIG_PROBLEM_CODES = [
   // Warnings
   'passwordTooLong',
   'notListening',
+  'invalidDeviceName',
   'hostBits',
   'allNodesExcluded',
   'unknownPool',

@@ -107,14 +107,17 @@ function checkEndpoint({ peerAddress, interface: device }: Spec, reporter: Probl
   return Boolean(peerAddress) !== Boolean(device)
 }
 
-/** Reports a line break in the name of a network device, such as the one at the end of a YAML block scalar. */
+/**
+ * Warns about a line break in the name of a network device, such as the one at the end of a YAML block scalar. The CRD
+ * refuses it, but an object may have been stored before. An error would also stop the node's other sessions.
+ */
 function checkDeviceNames(spec: Spec, reporter: ProblemReporter): void {
   for (const key of ['interface', 'vrf'] as const) {
     const name = spec[key] ?? ''
     if (!/[\r\n]/.test(name)) continue
 
     const message = `${key} ${quoteUserString(name)} contains a line break, which no device name can have. Remove the line break.`
-    reporter.error('invalidDeviceName', `spec.${key}`, message)
+    reporter.warning('invalidDeviceName', `spec.${key}`, message)
   }
 }
 

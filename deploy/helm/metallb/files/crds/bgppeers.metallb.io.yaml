@@ -249,6 +249,7 @@ spec:
                   description: 'Name of the network interface to which the peer is connected. The speaker finds out its address. Default:
                     none, set either this or peerAddress.'
                   type: string
+                  pattern: ^\S*$
                 keepaliveTime:
                   description: 'Interval between KEEPALIVE messages, at most holdTime. Default: a third of holdTime.'
                   type: string
@@ -358,6 +359,7 @@ spec:
                 vrf:
                   description: 'Name of the VRF of the nodes in which they connect. Alpha. Default: no VRF.'
                   type: string
+                  pattern: ^\S*$
               required:
                 - myASN
             status:
