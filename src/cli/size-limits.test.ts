@@ -149,7 +149,8 @@ test('simulate does not announce a Local Service from a node beyond the size lim
   }
   const service = buildService('web', { spec: { externalTrafficPolicy: 'Local' } })
 
-  const { simulate } = await runCommands(t, [POOL, buildNodeObject(lastNode), service, slice])
+  const { check, simulate } = await runCommands(t, [POOL, buildNodeObject(lastNode), service, slice])
 
   assert.match(simulate, /default\/web +192\.0\.2\.100 +lan +not announced/)
+  for (const output of [check, simulate]) assert.match(output, /EndpointSlice.*65536 characters.*objectTooLarge/s)
 })

@@ -37,3 +37,23 @@ test('parseManifestFile reads any number of the shortest objects', () => {
 
   assert.deepEqual([entries.length, problems], [10_001, []])
 })
+
+const LONG_LISTS = [
+  { name: 'JSON', text: JSON.stringify({ kind: 'List', items: Array.from({ length: 10_001 }, () => ({})) }) },
+  { name: 'YAML', text: `kind: List\nitems:\n${'- {}\n'.repeat(10_001)}` },
+]
+for (const { name, text } of LONG_LISTS) {
+  test(`parseManifestFile counts the items of a ${name} List as documents, before it reads any of them`, () => {
+    const steps = parseManifestFile({ file: 'a.yaml', bytes: Buffer.from(text) }, OPTIONS)
+
+    const first = steps.next()
+
+    assert.partialDeepStrictEqual(first, { done: true, value: { problems: [{ code: 'tooLarge' }] } })
+  })
+}
+
+test('parseManifestFile adds up the items of several Lists', () => {
+  const list = JSON.stringify({ kind: 'List', items: Array.from({ length: 6000 }, () => ({})) })
+
+  assert.partialDeepStrictEqual(parseText(`${list}\n---\n${list}`).problems, [{ code: 'tooLarge', line: 3 }])
+})

@@ -334,7 +334,7 @@ test('parseManifestFile reports one problem for each of 100,000 invalid List ite
   const text = JSON.stringify({
     apiVersion: 'v1',
     kind: 'ServiceList',
-    items: Array.from({ length: 100_000 }, () => ({})),
+    items: Array.from({ length: 100_000 }, () => ({ note: 'long enough to stay within the limit' })),
   })
   assert.equal(parseText(text).problems.length, 100_000)
 })
