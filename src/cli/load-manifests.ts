@@ -5,14 +5,11 @@
  * size limits.
  */
 
-import { basename, dirname, join, normalize } from 'node:path'
 import type { Problem } from '../lib/config-problem.ts'
 import { runToCompletion } from '../lib/steps.ts'
-import { getNestedList, isRecord } from '../lib/unstructured.ts'
 import type { ExtractOptions } from '../manifests/extract-objects.ts'
 import { comparePaths } from '../manifests/find-files.ts'
 import { isKindReadByMetallb } from '../manifests/kinds.ts'
-import { parseFirstDocument } from '../manifests/parse-documents.ts'
 import {
   createUnreadableManifest,
   type ManifestFile,
@@ -20,6 +17,9 @@ import {
   parseManifestFile,
 } from '../manifests/parse-manifest.ts'
 import { createUnreadablePathError, type PathErrorHandler, readManifestsAtPath } from './read-path-arguments.ts'
+import { findInstallNamespace } from './repository/install-namespace.ts'
+import { Kustomizations } from './repository/kustomizations.ts'
+import { maskUnrenderedSecrets } from './repository/unrendered-secrets.ts'
 
 /**
  * Options for loading manifests. `namespace` is the namespace in which metallb.io objects take effect. `onHidden`
@@ -38,7 +38,10 @@ type ReadPathsOptions = Readonly<{
  */
 type OtherObjects = Readonly<{ isRelevantKind(apiVersion: string, kind: string): boolean; textPattern: RegExp }>
 
-/** Namespace in which metallb.io objects take effect unless --namespace overrides it. */
+/** The files that a list of paths names, before they are parsed. */
+type ReadFiles = Readonly<{ contents: readonly NamedFileContent[]; unreadableFiles: readonly ManifestFile[] }>
+
+/** Namespace in which metallb.io objects take effect, unless a flag or the files name another. */
 export const DEFAULT_METALLB_NAMESPACE = 'metallb-system'
 
 /**
@@ -53,6 +56,27 @@ export async function loadManifests(
   paths: readonly string[],
   options: ReadPathsOptions,
 ): Promise<readonly ManifestFile[]> {
+  return parseFiles(await readFiles(paths, options), options)
+}
+
+/**
+ * Loads each group of paths as `loadManifests` does, as the configuration of one installation. Without a `namespace`,
+ * it takes the one into which the files install the chart. Encrypted and templated Secrets get unknown passwords.
+ */
+export async function loadInstallationManifests(
+  pathGroups: readonly (readonly string[])[],
+  options: Omit<ReadPathsOptions, 'namespace'> & Readonly<{ namespace: string | undefined }>,
+): Promise<Readonly<{ namespace: string; fileGroups: readonly (readonly ManifestFile[])[] }>> {
+  const groups: ReadFiles[] = []
+  for (const paths of pathGroups) groups.push(await readFiles(paths, options))
+
+  const allContents = groups.flatMap(({ contents }) => contents)
+  const namespace = options.namespace || (findInstallNamespace(allContents) ?? DEFAULT_METALLB_NAMESPACE)
+  const fileGroups = groups.map((group) => parseFiles(group, { ...options, namespace }).map(maskUnrenderedSecrets))
+  return { namespace, fileGroups }
+}
+
+async function readFiles(paths: readonly string[], options: Omit<ReadPathsOptions, 'namespace'>): Promise<ReadFiles> {
   if (paths.filter((path) => path === '-').length > 1) {
     throw createUnreadablePathError('-', '"-" may be specified only once')
   }
@@ -70,27 +94,36 @@ export async function loadManifests(
     }
   }
 
+  return { contents, unreadableFiles }
+}
+
+function parseFiles({ contents, unreadableFiles }: ReadFiles, options: ReadPathsOptions): readonly ManifestFile[] {
   return [...parseManifestContents(contents, options), ...unreadableFiles]
 }
 
 /** Parses manifests from file contents that are already in memory, skipping Kustomize patches. */
 function parseManifestContents(
   contents: readonly NamedFileContent[],
-  { namespace, otherObjects }: ReadPathsOptions,
+  { namespace, otherObjects, stdinName = '-' }: ReadPathsOptions,
 ): readonly ManifestFile[] {
-  const patches = new Set(contents.flatMap(findKustomizePatches))
+  const kustomizations = new Kustomizations(contents)
 
   const isRelevantKind = (apiVersion: string, kind: string): boolean =>
     isKindReadByMetallb(apiVersion, kind) || (otherObjects?.isRelevantKind(apiVersion, kind) ?? false)
-  const options = {
-    namespace,
-    isRelevantKind,
-    allowForeignDocuments: true,
-    relevantTextPattern: otherObjects?.textPattern,
+  const buildOptions = ({ file }: NamedFileContent): ExtractOptions => {
+    const kustomize = { namespace: kustomizations.findNamespace(file) }
+    const isKustomized = file !== stdinName && (kustomize.namespace !== '' || kustomizations.includes(file))
+    return {
+      namespace,
+      isRelevantKind,
+      allowForeignDocuments: true,
+      relevantTextPattern: otherObjects?.textPattern,
+      kustomize: isKustomized ? kustomize : undefined,
+    }
   }
 
-  const manifests = contents.filter(({ file }) => !patches.has(normalize(file)))
-  const parsed = manifests.map((content) => ({ content, result: parseContent(content, options) }))
+  const manifests = contents.filter(({ file }) => !kustomizations.isPatch(file))
+  const parsed = manifests.map((content) => ({ content, result: parseContent(content, buildOptions(content)) }))
   if (!parsed.some(({ result }) => hasUnknownField(result))) return parsed.map(({ result }) => result)
 
   // Whether an unknown field matters depends on the installed CRDs, which can be in any of the files.
@@ -100,7 +133,9 @@ function parseManifestContents(
     .flatMap(({ object }) => (object?.metadata.name.endsWith('.metallb.io') ? [object] : []))
 
   return parsed.map(({ content, result }) =>
-    installedCrds.length > 0 && hasUnknownField(result) ? parseContent(content, { ...options, installedCrds }) : result,
+    installedCrds.length > 0 && hasUnknownField(result)
+      ? parseContent(content, { ...buildOptions(content), installedCrds })
+      : result,
   )
 }
 
@@ -112,23 +147,6 @@ function parseContent(content: NamedFileContent, options: ExtractOptions): Manif
 const CRD_TYPE = 'apiextensions.k8s.io/v1 CustomResourceDefinition'
 const isCrd = (apiVersion: string, kind: string) => `${apiVersion} ${kind}` === CRD_TYPE
 const hasUnknownField = ({ problems }: ManifestFile) => problems.some(({ code }) => code === 'unknownField')
-
-const KUSTOMIZE_PATCH_FIELDS = ['patches', 'patchesStrategicMerge', 'patchesJson6902']
-
-/** Returns the paths that a `kustomization.yaml` lists as patches. Patches look like objects but are only fragments. */
-function findKustomizePatches({ file, bytes }: NamedFileContent): readonly string[] {
-  if (!/^kustomization\.ya?ml$/.test(basename(file))) return []
-
-  const parsed = parseFirstDocument(bytes)
-  if (!parsed.ok) return []
-
-  const patches = KUSTOMIZE_PATCH_FIELDS.flatMap((name) => getNestedList(parsed.value, name))
-
-  // An entry is an object with a path, a path by itself, or the text of an inline patch, which has several lines.
-  const entries = patches.map((patch) => (isRecord(patch) ? patch['path'] : patch))
-  const paths = entries.filter((entry) => typeof entry === 'string').filter((entry) => !entry.includes('\n'))
-  return paths.map((path) => join(dirname(file), path))
-}
 
 /** Compares two problems by file, line and column, which is the order in which they are displayed. */
 export function compareByPosition(a: Problem, b: Problem): number {

@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 import { ENDPOINT_SLICES, GLOBAL_SERVICES, NAMESPACES, SERVICES } from '../kube/api-resources.ts'
 import { ObjectTrimmer } from '../kube/trim-cached-objects.ts'
+import { describeExceededFieldLimit, findTruncatedField } from '../lib/cached-field-size-limits.ts'
+import type { Problem } from '../lib/config-problem.ts'
+import type { ExtractedObject } from '../manifests/extract-objects.ts'
 import type { ManifestObjects } from '../manifests/merge-objects.ts'
 
 const SIZE_LIMITED_RESOURCES = [SERVICES, ENDPOINT_SLICES, NAMESPACES, GLOBAL_SERVICES]
@@ -20,5 +23,14 @@ export function applySizeLimits(manifests: ManifestObjects): ManifestObjects {
     const metadata = { ...entry.object?.metadata, ...object.metadata }
     return { ...entry, object: { ...object, metadata } }
   })
-  return { ...manifests, entries }
+  const warnings = entries.flatMap(checkEndpointSlice).map((warning) => manifests.locate(warning))
+  return { ...manifests, entries, problems: [...manifests.problems, ...warnings] }
+}
+
+/** Warns about a truncated EndpointSlice. Its Service cannot report that, because the omitted nodes are unknown. */
+function checkEndpointSlice({ ref, object }: ExtractedObject): readonly Problem[] {
+  if (!object || !findTruncatedField(object.metadata, 'endpoints')) return []
+
+  const message = `The field ${describeExceededFieldLimit('endpoints')} of node names, so the further nodes count as having no endpoint. Lower --max-endpoints-per-slice of kube-controller-manager.`
+  return [{ severity: 'warning', object: ref, field: 'endpoints', code: 'objectTooLarge', message, transient: false }]
 }

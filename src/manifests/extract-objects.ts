@@ -9,13 +9,16 @@ import { buildObjectKey, getUnvalidatedRef, type KubeObject, toObjectRef } from 
 import { isRecord, type UnstructuredObject } from '../lib/unstructured.ts'
 import { quoteForMessage } from './decode-text.ts'
 import { type EmbeddedAnnotations, findEmbeddedAnnotations } from './embedded-annotations.ts'
-import { findIntendedType, isClusterScoped, isMetallbIoGroup } from './kinds.ts'
+import { findIntendedClusterScopedKind, findIntendedType, isClusterScoped, isMetallbIoGroup } from './kinds.ts'
+import { applyKustomize, type KustomizeEffects } from './kustomize-effects.ts'
 import { OBJECT_META_SCHEMA } from './object-meta-schema.ts'
+import { isList } from './parse-documents.ts'
 import { type FieldPath, pruneAndDefault, type StructuralSchema, type UnknownField } from './prune-and-default.ts'
 import { toUnknownFieldProblems } from './schema-problems.ts'
 import { type ParseObjectResult, parseKubeObject } from './type-meta.ts'
 import {
   checkForPlaceholders,
+  hasLoadBalancerType,
   isMetallbRelated,
   mayDefineNodeOrNamespace,
   NON_KUBERNETES_DOCUMENTS_LABEL,
@@ -56,6 +59,8 @@ export type ExtractOptions = Readonly<{
   relevantTextPattern?: RegExp | undefined
   /** The CustomResourceDefinitions of the cluster from which the objects were exported (see installed-crds.ts). */
   installedCrds?: readonly KubeObject[]
+  /** It is set if the file reaches the cluster through kustomize. */
+  kustomize?: KustomizeEffects | undefined
 }>
 
 /** Yields the extraction result and path of each Kubernetes object in a parsed document. Never throws. */
@@ -63,7 +68,16 @@ export function* extractObjects(
   value: unknown,
   options: ExtractOptions,
 ): Generator<ExtractionResult & { path: FieldPath }> {
-  for (const { item, path } of flattenList(value)) yield { ...extractItem(item, options), path }
+  for (const { item, path } of flattenList(value)) {
+    const rendered = options.kustomize
+      ? applyKustomize(item, options.kustomize, options.namespace)
+      : { item, warnings: [] }
+    const result = extractItem(rendered.item, options)
+
+    const object = result.extracted?.ref
+    const warnings = object ? rendered.warnings.map((warning) => ({ ...warning, object })) : []
+    yield { ...result, problems: [...warnings, ...(result.problems ?? [])], path }
+  }
 }
 
 /**
@@ -81,7 +95,7 @@ function extractItem(
   }
 
   const typeProblem = checkForMistypedObject(item)
-  if (typeProblem) return { broken: true, problems: [typeProblem] }
+  if (typeProblem) return { ...(typeProblem.severity === 'error' && { broken: true }), problems: [typeProblem] }
 
   const foreignKind = isRelevantKind ? getForeignKind(item, isRelevantKind) : undefined
   if (foreignKind !== undefined) {
@@ -117,7 +131,7 @@ function extractItem(
   return { extracted, problems: [...problems, ...checkUnknownCoreFields(item, ref)] }
 }
 
-/** Reports a LoadBalancer Service, a Namespace, a MetalLB object or a List that a typo would make pass as unrelated. */
+/** Reports an object that MetalLB reads, or a List of such objects, that a typo would make pass as unrelated. */
 function checkForMistypedObject(item: unknown): Problem | undefined {
   if (!isRecord(item)) return undefined
   const { apiVersion, kind, items } = item
@@ -128,7 +142,10 @@ function checkForMistypedObject(item: unknown): Problem | undefined {
   if (!intended) return undefined
 
   const message = `${quoteForMessage(apiVersion)} has no kind ${quoteForMessage(kind)}. Use ${intended}.`
-  return { ...createProblemWithoutObject('error', 'unknownKind', message), object: getUnvalidatedRef(item) }
+
+  // Nodes register themselves, so a Node in a file is usually not meant to be applied.
+  const severity = findIntendedClusterScopedKind(apiVersion, kind) === 'Node' ? 'warning' : 'error'
+  return { ...createProblemWithoutObject(severity, 'unknownKind', message), object: getUnvalidatedRef(item) }
 }
 
 /** Reports whether an object has the type LoadBalancer, even if it misspells the field `type`. */
@@ -141,7 +158,7 @@ function asksForLoadBalancer({ spec }: UnstructuredObject): boolean {
  * have `metadata` or `spec`, because Helm values and Kustomizations may mention the same words.
  */
 function resemblesRelevantObject(item: unknown, pattern: RegExp | undefined): boolean {
-  const looksLikeObject = isRecord(item) && 'kind' in item && ('metadata' in item || 'spec' in item)
+  const looksLikeObject = isRecord(item) && ('kind' in item || 'Kind' in item) && ('metadata' in item || 'spec' in item)
   if (!looksLikeObject) return false
 
   const text = JSON.stringify(item)
@@ -171,15 +188,6 @@ function getForeignKind(
   return isRelevantKind(apiVersion, kind) ? undefined : `${apiVersion} ${kind}`
 }
 
-type ListObject = Readonly<Record<string, unknown>> & Readonly<{ kind: string; items: readonly unknown[] }>
-
-/** Reports whether a value is a `kind: List` or a typed list response such as ServiceList. */
-function isList(value: unknown): value is ListObject {
-  if (!isRecord(value)) return false
-  const { kind, items } = value
-  return typeof kind === 'string' && kind.endsWith('List') && Array.isArray(items)
-}
-
 /**
  * Yields the items of a List, or the value itself. Items of a typed list inherit its apiVersion and kind. As in
  * kubectl, nested Lists are not flattened.
@@ -207,7 +215,8 @@ const NESTED_LIST_RESULT: ExtractionResult = {
 
 /** Reports unknown fields of a LoadBalancer Service, a Node or a Namespace, such as `labels` outside of metadata. */
 function checkUnknownCoreFields(item: unknown, ref: ObjectRef): readonly Problem[] {
-  const isLoadBalancer = ref.kind === 'Service' && isRecord(item) && asksForLoadBalancer(item)
+  const isLoadBalancer =
+    ref.kind === 'Service' && isRecord(item) && (asksForLoadBalancer(item) || hasLoadBalancerType(item))
   if (!isLoadBalancer && !isClusterScoped('v1', ref.kind)) return []
 
   const unknown: UnknownField[] = []

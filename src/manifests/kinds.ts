@@ -42,12 +42,18 @@ export function findIntendedType(apiVersion: string, kind: string, isLoadBalance
   const isService = apiVersion === 'v1' && kind === 'Service'
   if (isBuiltIn && isLoadBalancer && !isService) return 'apiVersion v1 and kind Service'
 
-  const isMistypedNamespace = !isClusterScoped(apiVersion, kind) && findClosestMatch(kind, ['Namespace'])
-  if (isBuiltIn && isMistypedNamespace) return 'apiVersion v1 and kind Namespace'
+  const coreKind = findIntendedClusterScopedKind(apiVersion, kind)
+  if (coreKind) return `apiVersion v1 and kind ${coreKind}`
 
   const group = Object.keys(CRD_SCHEMAS).find((name) => Object.hasOwn(CRD_SCHEMAS[name] ?? {}, kind))
   if (!group || isMetallbCrdGroup(apiVersion)) return undefined
   return isBuiltIn || findClosestMatch(getApiGroup(apiVersion), [group]) ? `the API group ${group}` : undefined
+}
+
+/** Returns Node or Namespace if an apiVersion and a kind are evidently a mistake for it, and otherwise undefined. */
+export function findIntendedClusterScopedKind(apiVersion: string, kind: string): string | undefined {
+  const mayBeMistake = BUILT_IN_API_VERSION_PATTERN.test(apiVersion) && !isClusterScoped(apiVersion, kind)
+  return mayBeMistake ? findClosestMatch(kind, ['Namespace', 'Node']) : undefined
 }
 
 const CORE_KINDS: ReadonlySet<string> = new Set(['Node', 'Namespace', 'Service', 'Secret', 'ConfigMap'])

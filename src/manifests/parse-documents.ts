@@ -74,13 +74,28 @@ export function* splitDocuments(text: string): Generator<TextRange> {
 
 /**
  * Parses one document. What starts like JSON is tried as JSON first. If that fails or is nested too deeply, the YAML
- * parser reports the error and its position.
+ * parser reports the error and its position. A YAML List with more than `maxItems` items gets only `itemRanges`.
  */
-export function* parseDocument(text: string): Generator<void, ParsedDocument> {
+export function* parseDocument(text: string, maxItems = Infinity): Generator<void, ParsedDocument> {
   const json = JSON_START_PATTERN.test(text) ? tryParseJson(text) : undefined
   if (json !== undefined && !exceedsDepth(json, MAX_YAML_DEPTH)) return { value: json, diagnostics: [] }
 
-  return (yield* parseYamlList(text)) ?? parseYamlDocument(text)
+  return (yield* parseYamlList(text, maxItems)) ?? parseYamlDocument(text)
+}
+
+type ListObject = Readonly<Record<string, unknown>> & Readonly<{ kind: string; items: readonly unknown[] }>
+
+/** Reports whether a value is a `kind: List` or a typed list response such as ServiceList. */
+export function isList(value: unknown): value is ListObject {
+  if (!isRecord(value)) return false
+  const { kind, items } = value
+  return typeof kind === 'string' && kind.endsWith('List') && Array.isArray(items)
+}
+
+/** Returns how many documents a parsed one counts as. Each item of a List costs as much as a document. */
+export function countDocuments({ value, itemRanges }: ParsedDocument): number {
+  if (isList(value)) return Math.max(1, value.items.length)
+  return value === null && itemRanges ? itemRanges.length : 1
 }
 
 function exceedsDepth(value: unknown, levels: number): boolean {
@@ -92,7 +107,7 @@ function exceedsDepth(value: unknown, levels: number): boolean {
  * Parses a List, as `kubectl get -o yaml` prints it, one item at a time, because a syntax tree needs over 50 times the
  * memory of its text. Returns null if the document has another layout, or has a problem outside its items.
  */
-function* parseYamlList(text: string): Generator<void, ParsedDocument | null> {
+function* parseYamlList(text: string, maxItems: number): Generator<void, ParsedDocument | null> {
   const itemRanges = findListItems(text)
   const [first] = itemRanges
   if (!first) return null
@@ -100,6 +115,9 @@ function* parseYamlList(text: string): Generator<void, ParsedDocument | null> {
   const aliases = createAliasState()
   const envelope = parseYamlDocument(text.slice(0, first.start) + text.slice(itemRanges.at(-1)?.end), aliases)
   if (!isRecord(envelope.value) || envelope.value['items'] !== null || envelope.diagnostics.length > 0) return null
+
+  const isTooLong = itemRanges.length > maxItems && isList({ ...envelope.value, items: [] })
+  if (isTooLong) return { value: null, diagnostics: [], itemRanges }
 
   const items: unknown[] = []
   const diagnostics: TextDiagnostic[] = []

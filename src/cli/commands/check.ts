@@ -21,7 +21,7 @@ export function defineCheckCommand({ isPlugin }: Readonly<{ isPlugin: boolean }>
 
 "kubectl metallb check" validates the manifests as a change to the objects in the cluster, unless you pass --no-cluster. "metallb check" needs no cluster, unless you pass --cluster. The comparison changes nothing and reads no Secrets. It lists on stderr what it could not check.
 
-Without a cluster, --metallb-namespace or --namespace is the namespace in which the metallb.io objects take effect. The default is metallb-system.`,
+Without a cluster, --metallb-namespace or --namespace is the namespace in which the metallb.io objects take effect. The default is the namespace into which the files install the chart, or else metallb-system.`,
     exitStatus:
       '0 if there are no errors, 1 if there are errors (or warnings, with --strict), 2 if the files or the cluster could not be read.',
     examples: [

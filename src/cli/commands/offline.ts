@@ -25,7 +25,7 @@ const SIMULATE_HELP: CommandHelp = {
     'Run the allocation and announcement logic of the controller and the speakers on manifests. It needs no cluster, ' +
     'unless you pass --cluster, which changes nothing and reads no Secrets. With --fail-on, it is a gate for CI. ' +
     'Objects of unrelated kinds are only counted. The simulation assumes that all health checks pass and that no node ' +
-    `has a pending failback.\n\n${NAMESPACE_NOTE} The default is metallb-system.`,
+    `has a pending failback.\n\n${NAMESPACE_NOTE} The default is the namespace into which the files install the chart, or else metallb-system.`,
   exitStatus:
     '0 on success, 1 if an object has an error or a Service gets no address, 2 for invalid arguments, or if the files or the cluster could not be read. ' +
     'With --fail-on, only what the change causes gives 1, and a change that cannot be judged gives 2.',
@@ -139,7 +139,7 @@ function definePrefixListCommand(): DocumentedCommand {
     summary: 'Print a router prefix list for the pools in manifests',
     description:
       'Print a router prefix list that permits only the routes to the pools in the manifests. No cluster is needed.\n\n' +
-      `${NAMESPACE_NOTE} The default is metallb-system.`,
+      `${NAMESPACE_NOTE} The default is the namespace into which the files install the chart, or else metallb-system.`,
     exitStatus: '0 on success, 2 if the files are unreadable or invalid, or advertise nothing over BGP.',
     examples: [{ comment: 'Print a prefix set for BIRD', args: 'prefix-list pools.yaml -o bird' }],
     completes: ['file'],

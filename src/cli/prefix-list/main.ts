@@ -8,7 +8,7 @@ import { mergeManifestFiles } from '../../manifests/merge-objects.ts'
 import { loadConfig } from '../../model/config/load-config.ts'
 import { formatProblemLine } from '../check/report.ts'
 import { createUsageError } from '../exit-codes-and-output.ts'
-import { DEFAULT_METALLB_NAMESPACE, loadManifests } from '../load-manifests.ts'
+import { loadInstallationManifests } from '../load-manifests.ts'
 import { formatPrefixLists, type RouterSyntax } from './generate-prefix-lists.ts'
 
 export type PrefixListOptions = Readonly<{
@@ -28,9 +28,8 @@ const RELEVANT_KINDS: ReadonlySet<string> = new Set(['', 'IPAddressPool', 'BGPAd
  * unreadable or invalid, or if they advertise nothing over BGP.
  */
 export async function generatePrefixList(paths: readonly string[], options: PrefixListOptions): Promise<string> {
-  const namespace = options.namespace || DEFAULT_METALLB_NAMESPACE
-  const files = await loadManifests(paths, { namespace })
-  const { entries, problems } = mergeManifestFiles(files, (object) => object)
+  const { namespace, fileGroups } = await loadInstallationManifests([paths], { namespace: options.namespace })
+  const { entries, problems } = mergeManifestFiles(fileGroups.flat(), (object) => object)
   const objects = entries.flatMap(({ object }) => object ?? [])
   const { model, problems: modelProblems } = loadConfig(objects, { namespace })
 

@@ -8,7 +8,6 @@ import { MATCH_ALL_SELECTOR, type Selector } from '../../model/label-selector.ts
 import type { CompatibilityMode } from '../../model/service/compatibility.ts'
 import { type Cidr, parseCidr } from '../../net/prefix.ts'
 import { createUsageError } from '../exit-codes-and-output.ts'
-import { DEFAULT_METALLB_NAMESPACE } from '../load-manifests.ts'
 import { formatObjectName } from './disruption.ts'
 import { parseSelectorFlag } from './prune.ts'
 
@@ -58,7 +57,7 @@ export type SimulateArguments = Readonly<{
   speakers: readonly string[] | null
   interfaces: ReadonlyMap<string, ReadonlySet<string>>
   networks: ReadonlyMap<string, readonly Cidr[]>
-  namespace: string
+  namespace: string | undefined
   classes: readonly string[]
   compatibility: readonly CompatibilityMode[]
   /** Value of --ignore-exclude-lb. If null, the flag was not given and the behavior is inferred from the Nodes. */
@@ -83,7 +82,7 @@ export function parseSimulateArguments({ steps: texts, flags, namespace }: Simul
     speakers: flags.speakers ?? null,
     interfaces: parsePerNodeFlag('--interfaces', flags.interfaces ?? [], 'eth0,eth1'),
     networks: parseNetworks(flags.networks ?? []),
-    namespace: namespace ?? DEFAULT_METALLB_NAMESPACE,
+    namespace,
     classes: flags.lbClass ?? [],
     compatibility: flags.compatibility ?? [],
     ignoreExcludeLabel: flags.ignoreExcludeLb === undefined ? null : flags.ignoreExcludeLb === 'true',

@@ -65,8 +65,9 @@ export type SimulationStep = Readonly<{
   prune?: Selector | null
 }>
 
-export type SimulationSettings = Omit<SimulateArguments, 'steps' | 'output' | 'gate'> &
+export type SimulationSettings = Omit<SimulateArguments, 'steps' | 'output' | 'gate' | 'namespace'> &
   Readonly<{
+    namespace: string
     features: readonly CliFeature[]
     /**
      * Whether the result decides about a deployment. A later step then cannot set a status, as in a cluster. Unknown
