@@ -208,3 +208,15 @@ test('parseServiceStatus reads back the Service status that buildStatusWrite pro
     WITH_ADDRESS,
   )
 })
+
+test('buildStatusWrite replaces the control characters in a condition, and the result needs no further write', () => {
+  const metadata = { name: 'web', namespace: 'default', labels: {}, annotations: {} }
+  const object = { apiVersion: 'v1', kind: 'Service', metadata }
+  const desired = { ...NONE, condition: { ...FULL, message: 'a\u0007b\u009bc\u202ed' } }
+
+  const { status } = buildStatusWrite(object, desired, '2026-01-01T00:00:00Z')
+  const stored = parseServiceStatus({ ...object, status })
+
+  assert.equal(stored.condition?.message, 'a b c d')
+  assert.equal(needsStatusUpdate(stored, desired), false)
+})

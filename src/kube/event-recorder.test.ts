@@ -136,3 +136,11 @@ test('EventRecorder evicts the oldest entry when more than 1,000 Events are cach
   await recorder.write({ ...event, object: { ...object, name: 's1000' } })
   assert.ok(getSentMethods().endsWith('POST POST PATCH'))
 })
+
+test('EventRecorder replaces the control characters in a message', async () => {
+  const { api, recorder } = createFixture()
+
+  await recorder.write({ ...event, message: 'a\u0007b\u009bc\u202ed\ne' })
+
+  assert.equal(getField(api.requests[0]?.body, 'message'), 'a b c d e')
+})
