@@ -5,6 +5,7 @@ import { type AccessReport, buildAccessFindings } from '../findings/access-probl
 import { CONDITION_TYPE_PREFIX } from '../findings/catalogue.ts'
 import { type Finding, formatRemediation } from '../findings/finding.ts'
 import { buildSpeakerFindingsStatus } from '../findings/speaker-findings.ts'
+import { replaceControlCharacters } from '../lib/control-characters.ts'
 import { convertCodeToApiReason } from '../lib/event-condition-reason.ts'
 import { findCondition } from '../lib/kube-object.ts'
 import { formatApiTime } from '../lib/time-format.ts'
@@ -49,7 +50,8 @@ export function buildConfigurationStateStatus<Fields extends StatusFields>({
   wallMs,
 }: ConfigStatusInput<Fields>): ConfigurationStateStatus | null {
   const accessFindings = buildAccessFindings(access ? [access] : [])
-  const summary = [...accessFindings.map(({ message }) => message), configSummary].filter(Boolean).join('\n')
+  const problems = [...accessFindings.map(({ message }) => message), configSummary].filter(Boolean)
+  const summary = replaceControlCharacters(problems.join('\n'), { keepsLines: true })
   const findings = [...accessFindings, ...nodeFindings]
   const isValid = summary === ''
 
@@ -66,7 +68,8 @@ export function buildConfigurationStateStatus<Fields extends StatusFields>({
     const existing = findCondition({ status: currentStatus }, condition.type)
     const keptTime = existing.status === condition.status ? existing.lastTransitionTime : undefined
     const lastTransitionTime = typeof keptTime === 'string' ? keptTime : formatApiTime(wallMs)
-    return { ...condition, lastTransitionTime }
+    const message = replaceControlCharacters(condition.message ?? '', { keepsLines: condition === mainCondition })
+    return { ...condition, message, lastTransitionTime }
   })
 
   const next = {

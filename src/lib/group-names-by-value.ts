@@ -3,6 +3,8 @@
  * Stores a value for each of many names in a status field of bounded size. Names with equal values share one list entry,
  * such as `{ reason: 'noEndpoints', services: ['default/web', 'shop/cart'] }`.
  */
+
+import { replaceControlCharacters } from './control-characters.ts'
 import { interleaveByTenant } from './tenant-fair-share.ts'
 import { getNestedList, type UnstructuredObject } from './unstructured.ts'
 
@@ -94,8 +96,5 @@ function isObjectName(item: unknown): item is string {
 
 /** Truncates a status message to the length that the CRD allows, and replaces control characters with spaces. */
 export function sanitizeStatusMessage(message: string): string {
-  return message
-    .slice(0, MAX_MESSAGE_LENGTH)
-    .toWellFormed()
-    .replaceAll(/[\p{Cc}\p{Cf}]/gu, ' ')
+  return replaceControlCharacters(message.slice(0, MAX_MESSAGE_LENGTH))
 }
