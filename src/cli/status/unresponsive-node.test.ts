@@ -56,7 +56,11 @@ class Fixture {
   }
 
   /** Reports that `peerNodes` do not answer, and optionally the outcome of a TCP probe through node-1. */
-  report(node: string, peerNodes: readonly string[], { age = 5, outcome = '', failureAge = 0 } = {}): void {
+  report(
+    node: string,
+    peerNodes: readonly string[],
+    { age = 5, outcome = '', failureAge = 0, cause = 'NoResponse' } = {},
+  ): void {
     const [code, message, time] = ['speakerUnreachable', 'open the firewall', this.ago(age)]
     const condition = { type: `metallb.io/${code}`, status: 'True', message, lastTransitionTime: time }
     const probeTime = this.ago(failureAge || age)
@@ -65,7 +69,7 @@ class Fixture {
       metadata: { namespace: NAMESPACE, name: `speaker-${node}`, managedFields: [{ time }] },
       status: {
         conditions: peerNodes.length === 0 ? [] : [condition],
-        findings: [{ code, message, cause: 'NoResponse', peerNodes }],
+        findings: [{ code, message, cause, peerNodes }],
         ...(outcome && {
           dataPath: {
             updateTime: time,
@@ -239,6 +243,14 @@ const LIVE_NODES: readonly Case[] = [
     codes: ['speakerMissing'],
   },
   { name: 'is behind a firewall', arrange: (fixture) => fixture.report('node-3', ['node-1']) },
+  {
+    name: 'has never been heard by the reporting speaker',
+    arrange: (fixture) => fixture.report('node-1', ['node-3'], { cause: 'NeverHeard' }),
+  },
+  {
+    name: 'has restarted behind a firewall',
+    arrange: (fixture) => fixture.report('node-3', ['node-1'], { cause: 'NeverHeard' }),
+  },
   { name: 'has written its state since', arrange: (fixture) => fixture.report('node-3', [], { age: 1 }) },
   {
     name: 'has written its state since, but before a report about another node',

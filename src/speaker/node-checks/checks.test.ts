@@ -368,3 +368,17 @@ test("the speaker's self-checks of its node (runNodeChecks) word their findings 
     if (!PASSED_THROUGH_CODES.has(code)) assert.match(message, /^[A-Z].*\.$/)
   }
 })
+
+for (const { departed, cause, peerNodes } of [
+  { departed: [], cause: 'NeverHeard', peerNodes: ['n2', 'n3'] },
+  { departed: ['n3'], cause: 'NoResponse', peerNodes: ['n3'] },
+]) {
+  test(`runNodeChecks gives the cause ${cause} if ${departed.length} of the missing speakers were members`, () => {
+    const { model } = loadTestConfig(...['1', '2', '3'].map((id) => makeNode(`n${id}`, `192.168.1.1${id}`)))
+    const { memberlist } = withPeerSpeaker({}, ['192.168.1.12', '192.168.1.13'])
+
+    const [finding] = runNodeChecks({ ...HEALTHY, model, memberlist: { ...memberlist, departed: new Set(departed) } })
+
+    assert.deepEqual({ cause: finding?.cause, peerNodes: finding?.peerNodes }, { cause, peerNodes })
+  })
+}
