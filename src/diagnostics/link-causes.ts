@@ -153,7 +153,10 @@ export class CauseLinker {
 
 function buildMergeKey(finding: Finding): CauseFields {
   const { mergeBy } = describeCode(finding.code)
-  if (mergeBy === 'cause') return { mergeKey: JSON.stringify([finding.cause, finding.pools]) }
+
+  // The two sides of one firewall may differ in whether they have heard each other.
+  const cause = finding.cause === 'NeverHeard' ? 'NoResponse' : finding.cause
+  if (mergeBy === 'cause') return { mergeKey: JSON.stringify([cause, finding.pools]) }
   if (mergeBy === 'peer') return { mergeKey: getAffectedObjectNames(finding, 'BGPPeer').join() }
   return {}
 }

@@ -32,9 +32,9 @@ export type Remediation = Readonly<{
 
 /**
  * The causes that a speaker can report for other speakers being unreachable, as values of
- * `ConfigurationState.status.findings[].cause`.
+ * `ConfigurationState.status.findings[].cause`. `NoResponse` means that they have answered before.
  */
-export const SPEAKER_UNREACHABLE_CAUSES = ['NoResponse', 'KeyMismatch', 'UDPBlocked'] as const
+export const SPEAKER_UNREACHABLE_CAUSES = ['NoResponse', 'NeverHeard', 'KeyMismatch', 'UDPBlocked'] as const
 
 type ObjectKind =
   | 'AddressReservation'

@@ -64,6 +64,8 @@ export type NodeCheckInput = Readonly<{
     peerSpeakers: readonly OtherSpeakerConnectivity[]
     /** Addresses of expected speakers that are not in the memberlist. */
     unreachable: readonly string[]
+    /** The nodes whose speaker was a member, and has died or left since. */
+    departed?: Pick<ReadonlySet<string>, 'has'>
     /** Whether gossip messages arrive that the local key cannot decrypt. */
     hasKeyMismatch?: boolean
   }> | null
@@ -136,14 +138,19 @@ function checkMissingSpeakers(memberlist: MemberlistState, model: ConfigModel | 
   const missing = memberlist.unreachable.filter((address) => !isNodeKnownToBeDown(address))
   if (missing.length === 0) return null
 
-  const nodeNames = missing.map((address) => findNode(address)?.name ?? address)
+  // Only a speaker that has answered before can be called dead. Such speakers are reported first, and by themselves.
+  const missingNames = missing.map((address) => findNode(address)?.name ?? address)
+  const departed = memberlist.hasKeyMismatch ? [] : missingNames.filter((name) => memberlist.departed?.has(name))
+  const nodeNames = departed.length > 0 ? departed : missingNames
+  const silenceCause = departed.length > 0 ? 'NoResponse' : 'NeverHeard'
+
   const remediation = memberlist.hasKeyMismatch
     ? 'Some memberlist messages arrive encrypted with a different key. Restart the speakers that have the old key.'
-    : `Check that ${pluralize(missing.length, 'the node', 'each of these nodes')} runs a speaker Pod. If so, open port ${memberlist.port} (TCP and UDP) between the nodes.`
+    : `Check that ${pluralize(nodeNames.length, 'the node', 'each of these nodes')} runs a speaker Pod. If so, open port ${memberlist.port} (TCP and UDP) between the nodes.`
   return {
     message: `No speaker answers on ${formatList(nodeNames)}. ${remediation}`,
     peerNodes: nodeNames,
-    cause: memberlist.hasKeyMismatch ? 'KeyMismatch' : 'NoResponse',
+    cause: memberlist.hasKeyMismatch ? 'KeyMismatch' : silenceCause,
   }
 }
 

@@ -66,6 +66,7 @@ function buildMemberlistInput({
     bfdPort: config.bfd?.port ?? 0,
     peerSpeakers,
     unreachable: speakerList.session.listMissing(),
+    departed: speakerList.outages.departures,
     hasKeyMismatch: speakerList.session.hasKeyMismatch,
   }
 }
