@@ -18,9 +18,10 @@ import { countBalancedEndpoints } from '../features/forwarding/balancing.ts'
 import { SharerIndex } from '../ipam/sharer-index.ts'
 import type { ServiceWithEndpoints } from '../model/service/service-types.ts'
 import { planBgp } from './bgp.ts'
+import { isBgpStatusReporter } from './elect-bgp-status-writer.ts'
 import { planL2 } from './l2.ts'
 import { rankL2Candidates } from './l2-election.ts'
-import { checkAnyNodeAnnounces } from './not-announced-reason.ts'
+import { checkAnyNodeAnnounces, checkSessionsEstablished, getNotAnnouncedDependencies } from './not-announced-reason.ts'
 import type { ClusterState } from './planner-input.ts'
 
 const [V4, V6] = ['10.0.0.1', '2001:db8::1']
@@ -285,3 +286,58 @@ for (const { name, lacksAnnotation = false, selected, expected } of [
     assert.deepEqual(announcers, expected)
   })
 }
+
+/** Counts how often the endpoints are read while `plan` is called for each of `count` sharers with different Pods. */
+function countEndpointReads(count: number, plan: (sharer: ServiceWithEndpoints, state: ClusterState) => unknown) {
+  let reads = 0
+  const specs = Array.from({ length: count }, (_, index) => ({ pods: [A, B, `other-${index}`] }))
+  const group = buildSharers(specs).map(({ service, endpoints }) => {
+    const get = (target: typeof endpoints, key: string | symbol): unknown => {
+      reads++
+      return Reflect.get(target, key)
+    }
+    return { service, endpoints: new Proxy(endpoints, { get }) }
+  })
+  const state = { ...buildState(group), metadata: new Map([[A, { noBgpSession: true }]]) }
+
+  for (const sharer of group) plan(sharer, state)
+  return reads
+}
+
+const PLANNING_STEPS: Readonly<Record<string, Parameters<typeof countEndpointReads>[1]>> = {
+  planBgp: ({ service, endpoints }, clusterState) => planBgp(service, endpoints, { clusterState, node: A }),
+  isBgpStatusReporter: ({ service, endpoints }, clusterState) =>
+    isBgpStatusReporter(service, endpoints, { clusterState, node: B }),
+  getNotAnnouncedDependencies: ({ service, endpoints }, state) =>
+    getNotAnnouncedDependencies(service, endpoints, state),
+}
+for (const [name, plan] of Object.entries(PLANNING_STEPS)) {
+  test(`${name} is linear in the sharers while a node's BGP session is down`, () => {
+    assert.ok(countEndpointReads(40, plan) <= 5 * countEndpointReads(10, plan))
+  })
+}
+
+test('checkSessionsEstablished indexes the same sessions once for all Services', () => {
+  const group = buildSharers([{ pods: [A] }, { pods: [A] }])
+  const state = buildClusterState({
+    nodes: NODES.map((name) => buildNode(name)),
+    bgp: [buildBgpAdvertisement(NODES)],
+    peers: [buildPeer('tor', NODES)],
+  })
+  let passes = 0
+  const sessions = NODES.map((node) => ({ node, peer: 'tor', reason: '' }))
+  const sessionsDown = Object.assign([...sessions], {
+    [Symbol.iterator]() {
+      passes++
+      return sessions.values()
+    },
+  })
+
+  const results = group.map(({ service, endpoints }) => ({
+    reason: checkSessionsEstablished(service, endpoints, { ...state, sessionsDown })?.reason,
+    passes,
+  }))
+
+  assert.equal(results[0]?.reason, 'noSession')
+  assert.deepEqual(results[1], results[0])
+})
