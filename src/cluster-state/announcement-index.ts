@@ -8,6 +8,7 @@
  * evaluated once per group of objects (l2-bgp-status-object-index.ts), so a session that goes down updates each Service
  * once.
  */
+import { isDeepStrictEqual } from 'node:util'
 import type { ServiceAnnouncer } from '../diagnostics/status-response.ts'
 import type { KubeApi } from '../kube/api.ts'
 import { BGP_SESSION_STATES, SERVICE_BGP_STATUSES, SERVICE_L2_STATUSES } from '../kube/api-resources.ts'
@@ -106,6 +107,7 @@ export class AnnouncementIndex {
   readonly #tallies = new Map<string, L2BgpStatusObjectCount>()
   readonly #statuses: L2BgpStatusObjectIndex[] = []
   readonly #sessions: BgpSessionIndex
+  #downSessions: readonly DownBgpSession[] = []
   #lostNodes: ReadonlySet<string> = new Set()
 
   constructor(hooks: AnnouncementIndexHooks) {
@@ -142,7 +144,10 @@ export class AnnouncementIndex {
    */
   getDownSessions(service: string): DownBgpSessions {
     const all = [...this.#sessions.listDown()].filter(({ node }) => !this.#lostNodes.has(node))
-    return { all, hasOnlyInactiveStatuses: this.#tallies.get(service)?.active === 0 }
+
+    // The planner caches its index of the sessions by the identity of this list.
+    if (!isDeepStrictEqual(all, this.#downSessions)) this.#downSessions = all
+    return { all: this.#downSessions, hasOnlyInactiveStatuses: this.#tallies.get(service)?.active === 0 }
   }
 
   /** Returns the number of established and configured sessions by BGPPeer name. */

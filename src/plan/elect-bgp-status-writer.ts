@@ -11,7 +11,7 @@ import { planBgp } from './bgp.ts'
 import { findNodesThatMayPeerWith } from './last-routes.ts'
 import { summarizeMetadata } from './members/known-metadata.ts'
 import { sampleMatchingNodes } from './plan-node-dependencies.ts'
-import type { ClusterState, PlanContext } from './planner-input.ts'
+import { type ClusterState, deriveState, type PlanContext } from './planner-input.ts'
 
 /**
  * Reports whether a node that announces a Service over BGP is also its status reporter, which is the announcing node
@@ -23,7 +23,7 @@ export function isBgpStatusReporter(
   context: PlanContext,
 ): boolean {
   const { clusterState, node, dependsOn } = context
-  const nonDraining = { ...clusterState, draining: false } // `draining` applies only to the local node.
+  const nonDraining = ignoreDraining(clusterState)
   const hasLowerHash = createPrecedesPredicate(node, service.key)
   const isPrecedingAnnouncer = (other: string) =>
     hasLowerHash(other) &&
@@ -37,6 +37,11 @@ export function isBgpStatusReporter(
   // with a lower hash can change the answer.
   dependsOn?.(preceding ?? hasLowerHash)
   return preceding === undefined
+}
+
+/** Returns the state by which other nodes are judged. `draining` applies only to the local node. */
+function ignoreDraining(clusterState: ClusterState): ClusterState {
+  return clusterState.draining ? deriveState(clusterState, 'not draining', () => ({ draining: false })) : clusterState
 }
 
 function createPrecedesPredicate(node: string, key: string): (other: string) => boolean {
@@ -58,7 +63,7 @@ export function findOtherBgpAnnouncer(
   const { metadata } = clusterState
   if (!summarizeMetadata(metadata).hasBgpSession) return null
 
-  const nonDraining = { ...clusterState, draining: false }
+  const nonDraining = ignoreDraining(clusterState)
   for (const other of findCandidates(service, endpoints, clusterState)) {
     const { noBgpSession, isUpstream, drained } = metadata.get(other) ?? {}
     const isExcluded = other === node || noBgpSession || isUpstream || drained

@@ -10,9 +10,10 @@ import type { ConfigModel } from '../model/config/config-model.ts'
 import type { Peer } from '../model/peer/peer.ts'
 import { type IpFamily, isSameIp } from '../net/ip.ts'
 import { doesAdvertisementTargetPeer, supportsFamily } from './bgp-routes.ts'
-import { assumeMetadata, createAssumption, type KnownMetadata } from './members/known-metadata.ts'
+import { assumeMetadata, createAssumption, type KnownMetadata, type MetadataByNode } from './members/known-metadata.ts'
 import { sampleMatchingNodes } from './plan-node-dependencies.ts'
 import type { ClusterState, PlanContext, PlanDependencyPredicate } from './planner-input.ts'
+import { memoize } from './shared-nodes.ts'
 
 /** Returns the 32-bit ID of a node's session with a BGPPeer in one IP family. Speakers gossip these IDs. */
 export function computeSessionId(peer: string, family: IpFamily): number {
@@ -50,19 +51,27 @@ const forgetLiveSessions = createAssumption({ liveBgpSessions: undefined })
  * Returns a cluster state in which exactly the given sessions are missing from `liveBgpSessions`. It is for programs that
  * know the sessions from status objects instead of gossip.
  */
-export function assumeSessionsDown(
-  clusterState: ClusterState,
-  downSessions: readonly Readonly<{ node: string; peer: string }>[],
-): ClusterState {
+export function assumeSessionsDown(clusterState: ClusterState, downSessions: DownSessions): ClusterState {
+  const changes = listLiveSessions(downSessions, clusterState.model)
+  return { ...clusterState, metadata: replaceLiveSessions(changes, clusterState.metadata) }
+}
+
+type DownSessions = readonly Readonly<{ node: string; peer: string }>[]
+
+// Both steps are cached, because the controller asks about each Service with the same sessions.
+const listLiveSessions = memoize((downSessions: DownSessions, model: ConfigModel) => {
   const changes = new Map<string, KnownMetadata>()
   for (const [node, down] of Map.groupBy(downSessions, (session) => session.node)) {
-    const live = listNodePeers(node, clusterState.model).filter(({ name }) => !down.some(({ peer }) => peer === name))
+    const live = listNodePeers(node, model).filter(({ name }) => !down.some(({ peer }) => peer === name))
     const ids = live.flatMap(({ name }) => [computeSessionId(name, 'ipv4'), computeSessionId(name, 'ipv6')])
     changes.set(node, { liveBgpSessions: new Set(ids) })
   }
+  return changes
+})
 
-  return { ...clusterState, metadata: assumeMetadata(forgetLiveSessions(clusterState.metadata), changes) }
-}
+const replaceLiveSessions = memoize((changes: MetadataByNode, metadata: MetadataByNode) =>
+  assumeMetadata(forgetLiveSessions(metadata), changes),
+)
 
 const peerNodesCache = new WeakMap<ConfigModel['nodes'], WeakMap<Peer, ReadonlySet<string>>>()
 

@@ -18,7 +18,7 @@ import { type L2Plan, planL2, planL2ForAllNodes } from './l2.ts'
 import { assumeSessionsDown } from './last-routes.ts'
 import { assumeMetadata, describeInterfaces } from './members/known-metadata.ts'
 import { DEPENDS_ON_ALL_NODES, sampleMatchingNodes } from './plan-node-dependencies.ts'
-import type { ClusterState, PlanContext, PlanDependency } from './planner-input.ts'
+import { type ClusterState, deriveState, type PlanContext, type PlanDependency } from './planner-input.ts'
 import { formatService, type SkippedPlan, type SkipReason } from './skip-reason.ts'
 
 /**
@@ -90,6 +90,8 @@ export function checkAdvertisedExternally(pool: Pool, model: ConfigModel): NotAn
   return { reason: 'advertisedExternally', message: `Another program is expected to advertise pool ${pool.name}.` }
 }
 
+const SESSIONS_BY_NODE = new WeakMap<readonly DownBgpSession[], ReadonlyMap<string, readonly DownBgpSession[]>>()
+
 /**
  * Returns a `noSession` status if nodes would send the Service's routes but none of their BGP sessions is established,
  * and null otherwise.
@@ -101,7 +103,9 @@ export function checkSessionsEstablished(
 ): NotAnnouncedStatus | null {
   if (planL2ForAllNodes(service, endpoints, clusterState).announcer) return null
 
-  const downByNode = Map.groupBy(sessionsDown, ({ node }) => node)
+  const downByNode = SESSIONS_BY_NODE.getOrInsertComputed(sessionsDown, () =>
+    Map.groupBy(sessionsDown, ({ node }) => node),
+  )
   const withSessions = assumeSessionsDown(clusterState, sessionsDown)
   const neededButDown = new Set<DownBgpSession>()
   for (const node of clusterState.speakers) {
@@ -182,7 +186,9 @@ export function getNotAnnouncedReport(
   }
 
   // If the Service would be announced with a speaker on every Node, then the missing speakers are the cause.
-  const withAllSpeakers = { ...clusterState, speakers: new Set(clusterState.model.nodes.keys()) }
+  const withAllSpeakers = deriveState(clusterState, 'all speakers', () => ({
+    speakers: new Set(clusterState.model.nodes.keys()),
+  }))
   const hasEveryNodeSpeaker = withAllSpeakers.speakers.size === localView.speakers.size
   if (hasEveryNodeSpeaker) return status
 
@@ -244,7 +250,7 @@ export function getNotAnnouncedDependencies(
   )
 
   const announcesAlone = (node: string) => {
-    const alone = { ...clusterState, draining: false, speakers: new Set([node]) }
+    const alone = deriveState(clusterState, `${node} alone`, () => ({ draining: false, speakers: new Set([node]) }))
     const announcesOnLayer2 = planL2ForAllNodes(service, endpoints, alone).announcer !== null
     return announcesOnLayer2 || planBgp(service, endpoints, { clusterState: alone, node }).announce
   }
