@@ -48,12 +48,14 @@ for (const { name, announcer, isReadable, expected } of [
     context.after(() => controller.stop())
 
     const endpoints = NODES.map((node) => buildReadyEndpoint(node))
-    const otherEndpoints = isReadable ? [buildReadyEndpoint(announcer)] : null
+    const getEndpoints = (service: { name: string }) =>
+      service.name === 'a' ? endpoints : [buildReadyEndpoint(announcer)]
     const announcers = new Map([['shop/a', [{ node: announcer, protocol: 'layer2' as const, via: [] }]]])
     const sources = {
       ...(await buildStatusSources(controller, announcers)),
       cluster: { ...INSTALLED_FACTS, ...buildSpeakerFacts(['n1', 'n2', 'n3']), endpoints },
-      fetchEndpoints: (service: { name: string }) => Promise.resolve(service.name === 'a' ? endpoints : otherEndpoints),
+      fetchEndpoints: (services: readonly { name: string }[]) =>
+        Promise.resolve(isReadable ? services.map(getEndpoints) : null),
     }
 
     const { steps } = await explain(sources, { kind: 'service', name: 'shop/a', nowMs: 0 })
@@ -71,23 +73,3 @@ for (const { name, announcer, isReadable, expected } of [
     )
   })
 }
-
-test('explain reads the endpoints of all Services that share the address, a few at a time', async (context) => {
-  const services = Array.from({ length: 30 }, (_, index) => buildSharer(`s${index}`, 1000 + index))
-  const controller = await startController([buildPoolObject('lan', ['192.0.2.16/32']), ...services])
-  context.after(() => controller.stop())
-  const fetches = { finished: 0, running: 0, peak: 0 }
-  const fetchEndpoints = async () => {
-    fetches.running++
-    fetches.peak = Math.max(fetches.peak, fetches.running)
-    await Promise.resolve()
-    fetches.running--
-    fetches.finished++
-    return []
-  }
-  const sources = { ...(await buildStatusSources(controller)), cluster: { ...INSTALLED_FACTS, endpoints: [] } }
-
-  await explain({ ...sources, fetchEndpoints }, { kind: 'service', name: 'shop/s0', nowMs: 0 })
-
-  assert.deepEqual(fetches, { finished: 30, running: 0, peak: 8 })
-})
