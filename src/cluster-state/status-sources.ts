@@ -23,8 +23,8 @@ export type StatusSources = Readonly<{
   listNetworkPolicies(namespace: string): Promise<readonly Json<V1NetworkPolicy>[] | null>
   /** Resolves to false if the cluster has no other kinds of network policies, such as Cilium's or Calico's. */
   mayHavePluginPolicies(): Promise<boolean>
-  /** Resolves to the endpoints of a Service that shares an address with the explained Service, or to null. */
-  fetchEndpoints(service: SpeakerCachedService): Promise<readonly Endpoint[] | null>
+  /** Resolves to the endpoints of each Service, in the same order, or to null if they cannot be read. */
+  fetchEndpoints(services: readonly SpeakerCachedService[]): Promise<readonly (readonly Endpoint[])[] | null>
   /** The status of each ServiceL2Status. */
   l2Statuses?: readonly ServiceL2StatusStatus[]
   /** Overrides `mayBgpStatusesBeSampled`, whose result is wrong if only some of the Services have been read. */

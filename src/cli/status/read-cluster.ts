@@ -7,7 +7,7 @@ import {
   buildStatusResponse,
   type StatusWithSymptoms,
 } from '../../cluster-state/responses/status-and-doctor-responses.ts'
-import { fetchServiceEndpoints } from '../../cluster-state/service-endpoints.ts'
+import { EndpointReader, fetchServiceEndpoints } from '../../cluster-state/service-endpoints.ts'
 import type { StatusSources } from '../../cluster-state/status-sources.ts'
 import { readLastGoodConfigMap } from '../../daemon/last-good-configmap.ts'
 import type { DoctorCheckResult, DoctorResponse } from '../../diagnostics/run-doctor-checks.ts'
@@ -132,6 +132,7 @@ export async function readCluster(cluster: Cluster, clock: Clock, options: ReadO
     endpoints,
   })
 
+  const endpointReader = new EndpointReader(api)
   const hasUnreadableInputs = Object.keys(failures.reasons).length > 0
   const sources = {
     view: { ...view, ...(hasUnreadableInputs && { unreadable: failures.reasons }) },
@@ -139,8 +140,8 @@ export async function readCluster(cluster: Cluster, clock: Clock, options: ReadO
     l2Statuses: objects.l2Statuses,
     listNetworkPolicies: (tenant: string) => listNetworkPolicies(cluster, tenant),
     mayHavePluginPolicies: () => mayHavePluginPolicies(cluster),
-    fetchEndpoints: (service: NamespacedName) =>
-      new ReadFailures().tolerate('EndpointSlice', fetchServiceEndpoints(api, service)),
+    fetchEndpoints: (services: readonly NamespacedName[]) =>
+      new ReadFailures().tolerate('EndpointSlice', endpointReader.fetch(services)),
     leader: () => leader?.identity ?? null,
     certificate: () => currentReport?.certificate ?? null,
     nowMs,

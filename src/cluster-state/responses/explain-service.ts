@@ -51,8 +51,6 @@ import { findFix, formatFix } from './suggest-fix.ts'
 export const PODS_STEP_TITLE = 'Pods'
 /** Maximum number of recent log entries included in an explanation. */
 const MAX_HISTORY_ENTRIES = 8
-/** Thousands of Services may share an address, and each concurrent request needs a connection of its own. */
-const MAX_CONCURRENT_FETCHES = 8
 /**
  * Faults of nodes and speakers. An edit of the Service or the configuration would only work around such a fault. The
  * finding about the fault says how to fix it.
@@ -235,19 +233,15 @@ async function readSharers({ key }: Service, context: ExplainContext) {
   const group = sharers.get(key)
   const unreadable = { ...context.view.unreadable }
 
-  const remaining = (group ?? []).values()
-  const fetchRemaining = async () => {
-    for (const { service } of remaining) {
-      const endpoints = await context.fetchEndpoints(service)
-      if (endpoints) {
-        sharers.set(service.key, { service, endpoints })
-      } else {
-        unreadable.EndpointSlice ??=
-          'another Service shares the address, and the endpoints of that Service could not be read'
-      }
-    }
+  const services = (group ?? []).map(({ service }) => service)
+  const fetched = group ? await context.fetchEndpoints(services) : []
+  if (!fetched) {
+    unreadable.EndpointSlice ??=
+      'another Service shares the address, and the endpoints of that Service could not be read'
   }
-  await Promise.all(Array.from({ length: MAX_CONCURRENT_FETCHES }, fetchRemaining))
+  for (const [index, service] of services.entries()) {
+    sharers.set(service.key, { service, endpoints: fetched?.[index] ?? [] })
+  }
 
   const sharingSteps = group ? [{ title: 'Shared address', facts: [buildFact('note', describeSharers(group))] }] : []
   return { sharers, sharingSteps, unreadable }
