@@ -28,11 +28,23 @@ const LAN = buildPoolObject('lan', ['192.0.2.0/28'])
 const SMALL = buildPoolObject('lan', ['192.0.2.0/29'])
 const ALL = buildL2Advertisement('all')
 const ONLY_DB = { serviceSelectors: [{ matchLabels: { app: 'db' } }] }
+const PEER_SPEC = { myASN: 64_500, peerASN: 64_501, peerAddress: '10.0.0.1' }
+
+const restrict = (pool: KubeObject, serviceAllocation: object) => ({
+  ...pool,
+  spec: { addresses: ['192.0.2.0/28'], serviceAllocation },
+})
+const buildPeer = (name: string, fields = {}): KubeObject => ({
+  apiVersion: 'metallb.io/v1beta2',
+  kind: 'BGPPeer',
+  metadata: { ...LAN.metadata, name },
+  spec: { ...PEER_SPEC, ...fields },
+})
 
 const CASES: Readonly<{
   name: string
   others: KubeObject[]
-  old: KubeObject
+  old: KubeObject | null
   updated: KubeObject | null
   warning: RegExp | null
 }>[] = [
@@ -148,6 +160,78 @@ const CASES: Readonly<{
     warning: null,
   },
   {
+    name: 'a pool is restricted to a misspelt namespace',
+    others: [],
+    old: restrict(LAN, { namespaces: ['shop'] }),
+    updated: restrict(LAN, { namespaces: ['shpo'] }),
+    warning:
+      /^2 Services lose their addresses with this change of IPAddressPool lan: shop.db and shop.web\. Check serviceAllocation and avoidBuggyIPs\.$/,
+  },
+  {
+    name: 'a pool is restricted to the namespace of its Services',
+    others: [],
+    old: LAN,
+    updated: restrict(LAN, { namespaces: ['shop'] }),
+    warning: null,
+  },
+  {
+    name: 'a pool selects only one Service',
+    others: [],
+    old: LAN,
+    updated: restrict(LAN, ONLY_DB),
+    warning: /^1 Service loses its address .*: shop.web\./,
+  },
+  {
+    name: 'a pool selects another Namespace by its labels',
+    others: [buildCoreObject('Namespace', 'other', {}, { namespace: '', labels: { team: 'a' } })],
+    old: LAN,
+    updated: restrict(LAN, { namespaceSelectors: [{ matchLabels: { team: 'a' } }] }),
+    warning: /^2 Services lose their addresses/,
+  },
+  {
+    name: 'a pool selects no Namespace, which lets its Services keep their addresses',
+    others: [],
+    old: LAN,
+    updated: restrict(LAN, { namespaceSelectors: [{ matchLabels: { team: 'a' } }] }),
+    warning: null,
+  },
+  {
+    name: 'a new pool replaces one, and excludes its Services',
+    others: [LAN],
+    old: null,
+    updated: restrict(withReplacesAnnotation(buildPoolObject('office', []), 'lan'), ONLY_DB),
+    warning: /^1 Service loses its address with this change of IPAddressPool office: shop.web\./,
+  },
+  {
+    name: 'a pool loses the label by which it is advertised',
+    others: [buildL2Advertisement('a', { ipAddressPoolSelectors: [{ matchLabels: { zone: 'a' } }] })],
+    old: { ...LAN, metadata: { ...LAN.metadata, labels: { zone: 'a' } } },
+    updated: LAN,
+    warning: /^2 Services lose their last advertisement with this change of IPAddressPool lan/,
+  },
+  {
+    name: 'the only BGP session of a node is reset',
+    others: [],
+    old: buildPeer('tor'),
+    updated: buildPeer('tor', { holdTime: '30s' }),
+    warning:
+      /^All BGP sessions of node n are reset with this change of BGPPeer tor, because of holdTime\. The routers may lose the routes over them\.$/,
+  },
+  {
+    name: 'one of two BGP sessions of a node is reset',
+    others: [buildPeer('other', { peerAddress: '10.0.0.2' })],
+    old: buildPeer('tor'),
+    updated: buildPeer('tor', { holdTime: '30s' }),
+    warning: null,
+  },
+  {
+    name: 'a BGPPeer changes without a reset',
+    others: [],
+    old: buildPeer('tor'),
+    updated: buildPeer('tor', { connectTime: '5s' }),
+    warning: null,
+  },
+  {
     name: 'a pool in another namespace is deleted',
     others: [LAN],
     old: { ...LAN, metadata: { ...LAN.metadata, namespace: 'default' } },
@@ -160,7 +244,7 @@ for (const { name, others, old, updated, warning } of CASES) {
     const warnings = runToCompletion(
       buildImpactWarnings(
         { old, updated },
-        { objects: [buildNodeObject('n'), ...others, old], namespace: NAMESPACE, services },
+        { objects: [buildNodeObject('n'), ...others].concat(old ?? []), namespace: NAMESPACE, services },
       ),
     )
     assert.match(warnings.join(), warning ?? /^$/)
@@ -170,13 +254,31 @@ for (const { name, others, old, updated, warning } of CASES) {
 test('the admission webhook warns that a dual-stack Service loses only one address when the IPv6 prefix changes', () => {
   const [old, updated] = [1, 2].map((net) => buildPoolObject('lan', ['192.0.2.0/28', `2001:db8:${net}::/120`]))
   assert.ok(old && updated && services[0])
-  const dual = { ...services[0], key: 'shop/web', ingress: [{ ip: '192.0.2.1' }, { ip: '2001:db8:1::1' }] }
+  const dual = {
+    ...services[0],
+    key: 'shop/web',
+    clusterFamilies: ['ipv4', 'ipv6'] as const,
+    ingress: [{ ip: '192.0.2.1' }, { ip: '2001:db8:1::1' }],
+  }
   assert.deepEqual(
     runToCompletion(buildImpactWarnings({ old, updated }, { objects: [old], namespace: NAMESPACE, services: [dual] })),
     [
       '1 Service loses its address of one IP family with this change of IPAddressPool lan: shop/web. Keep the addresses that are in use in a pool.',
     ],
   )
+})
+
+test('the admission webhook warns about a Service whose address avoidBuggyIPs excludes', () => {
+  assert.ok(services[0])
+  const holder = { ...services[0], ingress: [{ ip: '192.0.2.0' }] }
+  const updated = { ...LAN, spec: { addresses: ['192.0.2.0/28'], avoidBuggyIPs: true } }
+
+  const warnings = buildImpactWarnings(
+    { old: LAN, updated },
+    { objects: [LAN], namespace: NAMESPACE, services: [holder] },
+  )
+
+  assert.match(runToCompletion(warnings).join(), /^1 Service loses its address .*: shop.db\./)
 })
 
 for (const { name, ranges, expected } of [

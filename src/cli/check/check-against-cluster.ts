@@ -1,15 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Implements `metallb check --cluster`, which validates manifests as a change to the objects in a live cluster. */
 
-import { buildImpactWarnings } from '../../admission/impact-warnings.ts'
-import { SERVICES } from '../../kube/api-resources.ts'
 import type { Problem } from '../../lib/config-problem.ts'
 import { getObjectKey, getObjectRefKey, type KubeObject } from '../../lib/kube-object.ts'
-import { runToCompletion } from '../../lib/steps.ts'
-import { buildLintWarning } from '../../lint/lint-context.ts'
 import type { ManifestObjects } from '../../manifests/merge-objects.ts'
 import { COMPATIBILITY_MODES } from '../../model/service/compatibility.ts'
-import { parseService } from '../../model/service/service.ts'
+import { checkImpact } from './check-impact.ts'
 import { type CollectProblemsOptions, collectProblems } from './collect-problems.ts'
 
 /**
@@ -60,41 +56,9 @@ function findCausedProblems(
     return isInManifests || !existingKeys.has(getProblemKey(problem))
   })
 
-  return [...caused, ...checkAddressLoss(files, live, options)]
+  return [...caused, ...checkImpact(files, live, options)]
 }
 
 function getProblemKey({ object, field, code }: Problem): string {
   return `${getObjectRefKey(object)} ${field} ${code}`
-}
-
-/**
- * Returns a warning for each update of a live object that would cost Services their address or their last
- * advertisement.
- */
-function checkAddressLoss(
-  files: ManifestObjects,
-  live: readonly KubeObject[],
-  { namespace, compatibility }: CollectProblemsOptions,
-): readonly Problem[] {
-  const services = live.flatMap((object) => {
-    if (object.kind !== SERVICES.kind) return []
-    const parsed = parseService(object, { fillDefaults: false, compatibility })
-    return parsed.ok ? parsed.service : []
-  })
-
-  const manifestObjects = files.entries.flatMap(({ object }) => object ?? [])
-  const liveByKey = new Map(live.map((object) => [getObjectKey(object), object]))
-  const appliedByKey = new Map(liveByKey)
-  for (const object of manifestObjects) appliedByKey.set(getObjectKey(object), object)
-  const objectsAfterApply = [...appliedByKey.values()]
-
-  return manifestObjects.flatMap((updated) => {
-    const old = liveByKey.get(getObjectKey(updated))
-    if (!old) return []
-
-    const losses = runToCompletion(
-      buildImpactWarnings({ old, updated }, { objects: objectsAfterApply, namespace, services }),
-    )
-    return losses.map((message) => files.locate(buildLintWarning(updated, { field: 'spec', code: 'inUse', message })))
-  })
 }

@@ -130,7 +130,7 @@ function* listLintWarnings(
   return yield* getLintWarnings(structure.object)
 }
 
-/** Returns warnings about what Services would lose if an existing object is deleted or its spec changes. */
+/** Returns warnings about what Services and BGP sessions would lose through the request. */
 function* listImpactWarnings(
   { object, oldObject }: AdmissionRequest,
   { getImpactWarnings }: WebhookRouteDeps,
@@ -139,11 +139,9 @@ function* listImpactWarnings(
   const updated = object && validateAgainstCrdSchema(object)
 
   // A creation has no old object, and a deletion has no updated one. The impact of an invalid object is not computed.
-  if (!old?.ok || !getImpactWarnings) return []
-  if (updated && !updated.ok) return []
-  if (isDeepStrictEqual(object?.spec, oldObject?.spec ?? {})) return []
+  if (old?.ok === false || updated?.ok === false || !getImpactWarnings) return []
 
-  return yield* getImpactWarnings({ old: old.object, updated: updated?.object ?? null })
+  return yield* getImpactWarnings({ old: old?.object ?? null, updated: updated?.object ?? null })
 }
 
 /** Converts BGPPeers between v1beta1 and v1beta2. */

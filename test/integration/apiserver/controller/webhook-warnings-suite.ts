@@ -84,6 +84,11 @@ export async function testWebhookWarnings(
           warning,
         ),
       )
+
+      const patch = JSON.stringify({ spec: { serviceAllocation: { namespaces: ['defualt'] } } })
+      const args = ['patch', 'ipaddresspool', 'used', '--type=merge', '--patch', patch, '--dry-run=server']
+      assert.match(kubectl(server, [...NAMESPACE_ARGS, ...args]).stderr, /^Warning: 1 Service .*: default\/user/m)
+
       await server.client.delete(buildPool('used', '10.88.0.0/30'))
     },
   )
