@@ -48,6 +48,18 @@ export type ServiceAnnouncements = Readonly<{
   notAnnounced: readonly NotAnnouncedRow[]
 }>
 
+/** How a Service is announced. Nodes with equal routes share an entry of `bgp`, so that it is small enough to keep. */
+export type ServicePaths = Readonly<{
+  l2: readonly L2AnnouncementRow[]
+  bgp: readonly Readonly<{ nodes: readonly string[]; routes: readonly BgpRouteRow[] }>[]
+}>
+
+/** Returns one row for each node and route, sorted by node, peer and prefix. */
+export function listBgpRows({ bgp }: ServicePaths): readonly BgpRouteRow[] {
+  const rows = bgp.flatMap(({ nodes, routes }) => nodes.flatMap((node) => routes.map((route) => ({ ...route, node }))))
+  return rows.toSorted((a, b) => compareStrings(a.node, b.node))
+}
+
 const NO_ANNOUNCEMENTS: ServiceAnnouncements = { l2: [], bgp: [], notAnnounced: [] }
 
 /**
@@ -75,6 +87,7 @@ export class AnnouncementSimulator {
   /** Merged routes for prefixes that several Services originate, keyed by `node peer prefix`. */
   readonly #mergedRoutes = new Map<string, BgpRoute>()
   readonly #sharedPrefixes: ReadonlySet<string>
+  readonly #paths = new Map<SimulatedService, ServicePaths>()
 
   /**
    * Creates the simulator. `services` must contain all Services, because several of them may originate the same prefix.
@@ -123,9 +136,29 @@ export class AnnouncementSimulator {
       }
     }
 
-    const l2 = announcer ? announcer.claims.map(({ ip, interfaces }) => ({ ip, node: announcer.node, interfaces })) : []
     const bgp = this.#speakers.flatMap((node) => this.#buildBgpRows(node, plans.get(node)))
-    return { l2: l2.toSorted((a, b) => compareStrings(a.ip, b.ip)), bgp, notAnnounced }
+    return { l2: toL2Rows(survey), bgp, notAnnounced }
+  }
+
+  /** Returns how a Service is announced, without the skip reasons. The result is cached, because planning is slow. */
+  getPaths(assigned: SimulatedService): ServicePaths {
+    const state = this.#state
+    if (!state || !isAnnounced(assigned)) return { l2: [], bgp: [] }
+
+    return this.#paths.getOrInsertComputed(assigned, () => {
+      const survey = planL2ForAllNodes(assigned.announced ?? assigned.service, this.#getEndpoints(assigned), state)
+      const plans = this.#planBgpByNode(assigned)
+
+      const bgp = [...Map.groupBy(this.#speakers, (node) => plans.get(node))].flatMap(([plan, nodes]) => {
+        if (!plan?.announce) return []
+
+        // A merged route depends on the other Services of each node.
+        const isMerged = plan.routes.some(({ route }) => this.#sharedPrefixes.has(formatCidr(route.prefix)))
+        const groups = isMerged ? nodes.map((node) => [node]) : [nodes]
+        return groups.map((group) => ({ nodes: group, routes: this.#buildBgpRows(group[0] ?? '', plan) }))
+      })
+      return { l2: toL2Rows(survey), bgp }
+    })
   }
 
   /** Returns the protocols with which any node announces a Service. This is cheaper than `getAnnouncements`. */
@@ -309,6 +342,11 @@ export class AnnouncementSimulator {
   #getEndpoints({ service }: SimulatedService): readonly Endpoint[] {
     return this.#endpoints.get(service.key) ?? this.#assumedEndpoints
   }
+}
+
+function toL2Rows({ announcer }: ReturnType<typeof planL2ForAllNodes>): readonly L2AnnouncementRow[] {
+  const rows = announcer ? announcer.claims.map(({ ip, interfaces }) => ({ ip, node: announcer.node, interfaces })) : []
+  return rows.toSorted((a, b) => compareStrings(a.ip, b.ip))
 }
 
 function isAnnounced({ announced, service, ips }: SimulatedService): boolean {

@@ -27,11 +27,13 @@ export class Reachability {
     }
 
     for (const assigned of services) {
-      const { l2, bgp } = announcements.getAnnouncements(assigned)
+      const { l2, bgp } = announcements.getPaths(assigned)
       for (const row of l2) this.#layer2.set(row.ip, row)
 
-      for (const { node, peer, prefix } of bgp) {
-        if (downSessions.has(`${node} ${peer}`)) continue
+      const sent = bgp.flatMap(({ nodes, routes }) =>
+        routes.filter(({ peer }) => nodes.some((node) => !downSessions.has(`${node} ${peer}`))),
+      )
+      for (const { peer, prefix } of sent) {
         this.#routersByPrefix.getOrInsertComputed(prefix, () => new Map()).set(routersByPeer.get(peer) ?? peer, peer)
       }
     }

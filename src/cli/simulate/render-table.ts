@@ -13,7 +13,7 @@ import { describeSharers } from '../../plan/shared-nodes.ts'
 import { layOutProblem } from '../check/report.ts'
 import { formatTableSection } from '../table.ts'
 import type { SimulatedService } from './allocation.ts'
-import type { AnnouncementSimulator, BgpRouteRow } from './announcements.ts'
+import { type AnnouncementSimulator, type BgpRouteRow, listBgpRows } from './announcements.ts'
 import { DISRUPTION_TITLES } from './disruption.ts'
 import { diffSnapshots, type ServiceChange } from './service-diff.ts'
 import type { SimulationResult } from './simulation.ts'
@@ -160,7 +160,9 @@ function describeGlobalAddress({ service, ips }: SimulatedService): readonly str
 
 /** Returns the lines that say how a Service is announced, or why it is not. */
 function describeAnnouncements(assigned: SimulatedService, announcements: AnnouncementSimulator): string[] {
-  const { l2, bgp } = announcements.getAnnouncements(assigned)
+  const paths = announcements.getPaths(assigned)
+  const { l2 } = paths
+  const bgp = listBgpRows(paths)
 
   const lines: string[] = []
   const interfacesByNode = new Map(l2.map((row) => [row.node, row.interfaces]))

@@ -3,7 +3,7 @@
 
 import { isDeepStrictEqual } from 'node:util'
 import type { SimulatedService } from './allocation.ts'
-import type { BgpRouteRow, L2AnnouncementRow } from './announcements.ts'
+import { type BgpRouteRow, type L2AnnouncementRow, listBgpRows, type ServicePaths } from './announcements.ts'
 import { compareNamespacedNames, type StepSnapshot } from './simulation.ts'
 
 type L2Owner = Pick<L2AnnouncementRow, 'ip' | 'node'>
@@ -47,17 +47,19 @@ function* diffService(
   if (!isDeepStrictEqual(old?.owners ?? [], now?.owners ?? [])) {
     yield { ...identity, what: 'l2Node', before: old && old.owners, after: now && now.owners }
   }
-  if (!isDeepStrictEqual(old?.routes ?? [], now?.routes ?? [])) {
-    yield { ...identity, what: 'routes', before: old && old.routes, after: now && now.routes }
-  }
+
+  // The rows are many, so they are built only if the compact forms differ. Those may also just group the nodes differently.
+  if (isDeepStrictEqual(old?.paths.bgp, now?.paths.bgp)) return
+  const [before, after] = [old && listBgpRows(old.paths), now && listBgpRows(now.paths)]
+  if (!isDeepStrictEqual(before ?? [], after ?? [])) yield { ...identity, what: 'routes', before, after }
 }
 
-type ServiceState = Readonly<{ ips: readonly string[]; owners: readonly L2Owner[]; routes: readonly BgpRouteRow[] }>
+type ServiceState = Readonly<{ ips: readonly string[]; owners: readonly L2Owner[]; paths: ServicePaths }>
 
 function getServiceState({ services, announcements }: StepSnapshot, key: string): ServiceState | null {
   const assigned: SimulatedService | undefined = services.get(key)
   if (!assigned) return null
 
-  const { l2, bgp } = announcements.getAnnouncements(assigned)
-  return { ips: assigned.ips, owners: l2.map(({ ip, node }) => ({ ip, node })), routes: bgp }
+  const paths = announcements.getPaths(assigned)
+  return { ips: assigned.ips, owners: paths.l2.map(({ ip, node }) => ({ ip, node })), paths }
 }
