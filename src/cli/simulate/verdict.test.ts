@@ -208,6 +208,13 @@ const CASES: readonly (Change & Readonly<{ name: string; expected: readonly stri
     assumes: 'passwords',
   },
   {
+    name: 'a Secret that is encrypted with SOPS',
+    both: { r1: peer('passwordSecret: { name: s }'), s: secret('old') },
+    git: { s: secret('"ENC[AES256_GCM,data:abc=,iv:def=,tag:ghi=,type:str]"') },
+    expected: [],
+    assumes: 'passwords',
+  },
+  {
     name: 'a changed BFDProfile',
     both: { r1: peer('bfdProfile: f'), f: profile(300) },
     git: { f: profile(500) },
