@@ -31,6 +31,7 @@ const LEADING_ADDRESSES = 600
 const DELETE_LEADING_ADDRESSES = `${RTM_GETADDR} ip -4 address flush dev lan scope host`
 
 const findLan = (links: readonly Link[]) => links.find(({ name }) => name === 'lan')
+const hasPod = (links: readonly Link[]) => links.some(({ name }) => name === 'pod')
 const listAddresses = (links: readonly Link[]) => findLan(links)?.addresses.map(({ address }) => address) ?? []
 
 /**
@@ -118,6 +119,22 @@ test('the link monitor reports no list from an interrupted dump of the links', a
   await waitUntil(() => monitor.list().length === 3 && findLan(monitor.list())?.mtu === 1400, 'the Pods to vanish')
 
   for (const links of lists) assert.deepEqual(links.map(({ name }) => name).toSorted(), ['far', 'lan', 'lo'])
+})
+
+test("the link monitor keeps a Pod's new interface when a dump is interrupted", async (t) => {
+  addLan(t)
+  const monitor = startMonitor(t)
+  runLocalIpBatch(['netns add pods', 'link add pod type veth peer name eth0 netns pods'])
+  t.after(() => runLocalIpBatch(['link del pod']))
+  await waitUntil(() => hasPod(monitor.list()), "the Pod's interface")
+  const lists = recordLists(monitor)
+
+  process.env['INTERRUPT_DUMP'] = `${RTM_GETLINK} ip link add spare type veth`
+  t.after(() => runLocalIpBatch(['link del spare']))
+  runLocalIpBatch(['address add 198.51.100.1/24 dev lan'])
+  await waitUntil(() => monitor.list().some(({ name }) => name === 'spare'), 'a consistent dump')
+
+  assert.ok(lists.every(hasPod))
 })
 
 test('the nftables agent gives an uplink its filter although the dump of the addresses is interrupted', async (t) => {
