@@ -9,6 +9,7 @@ import type { KernelRoute, Link, LinkMonitor, RouteQuery } from '../net/links.ts
 import { createSystemError } from './errors.ts'
 import { loadNativeAddon, type NativeHandle } from './native-addon.ts'
 import { decodeLinks, dropDumpOfOtherFamily, isDumpInterrupted, LINK_DUMP_REQUESTS } from './netlink.ts'
+import { rereadPodLink } from './pod-links.ts'
 import { isVrrpRunning } from './procfs.ts'
 import { addOnLinkPrefixes, dumpDirectRoutes, lookUpRoute } from './routes.ts'
 
@@ -24,6 +25,12 @@ const READ_BACKOFF_FACTOR = 3
 const RETRY_MS = 1000
 /** Maximum number of successive attempts to get a consistent dump while no earlier one is known. */
 const MAX_DUMP_ATTEMPTS = 3
+/** Stands for the index of a changed link if it is unknown which links have changed. */
+const ANY_LINK = -1
+/** Maximum number of changed links that are read one by one. */
+const MAX_SINGLE_READS = 16
+/** After this many links were read one by one, a full read lets the monitor forget their indexes. */
+const MAX_NEWER_LINKS = 1000
 
 /**
  * Starts monitoring the network interfaces. Throws an OperationalError with code `noAddon`, or `system` if netlink is
@@ -40,7 +47,11 @@ class LinuxLinkMonitor implements LinkMonitor {
   readonly #listeners: (() => void)[] = []
   /** The last dump that was not interrupted, by its request. */
   readonly #consistentDumps = new Map<Uint8Array, Uint8Array>()
-  #links: readonly Link[]
+  /** The indexes of the links that have changed since the last read. */
+  readonly #changed = new Set<number>()
+  /** The indexes of the links that were read by themselves after the last consistent dumps. */
+  readonly #newerThanDumps = new Set<number>()
+  #links: readonly Link[] = []
   #closed = false
   readonly #onError: (error: Error) => void
   #timer: NodeJS.Timeout | undefined
@@ -50,7 +61,7 @@ class LinuxLinkMonitor implements LinkMonitor {
   constructor(onError: (error: Error) => void) {
     this.#onError = onError
     // Subscribe before reading, so that a change during the read triggers another read.
-    const watch = this.#native.linksWatch(() => this.#onKernelEvent())
+    const watch = this.#native.linksWatch((index) => this.#onKernelEvent(index))
     if (typeof watch === 'number') throw createSystemError(watch, 'watch the network interfaces')
     this.#watch = watch
     this.#links = this.#read()
@@ -76,10 +87,16 @@ class LinuxLinkMonitor implements LinkMonitor {
   }
 
   #read(): Link[] {
-    const dump = Buffer.concat(LINK_DUMP_REQUESTS.map((request) => this.#requestDump(request)))
-    const links = decodeLinks(dump, { hasVrrp: isVrrpRunning() })
+    const earlierDumps = new Set(this.#consistentDumps.values())
+    const dumps = LINK_DUMP_REQUESTS.map((request) => this.#requestDump(request))
+    const decoded = decodeLinks(Buffer.concat(dumps), { hasVrrp: isVrrpRunning() })
     const routes = dumpDirectRoutes()
-    return routes ? addOnLinkPrefixes(links, routes) : links
+    const links = routes ? addOnLinkPrefixes(decoded, routes) : decoded
+
+    // An earlier dump that stands in for an interrupted one must not undo what was read since.
+    if (!dumps.some((dump) => earlierDumps.has(dump))) this.#newerThanDumps.clear()
+    const isNewer = ({ index }: Link) => this.#newerThanDumps.has(index)
+    return [...links.filter((link) => !isNewer(link)), ...this.#links.filter(isNewer)]
   }
 
   /**
@@ -101,7 +118,7 @@ class LinuxLinkMonitor implements LinkMonitor {
     if (!lastConsistent && attempt < MAX_DUMP_ATTEMPTS) return this.#requestDump(request, attempt + 1)
 
     // The change that interrupted the dump may cause no notification.
-    setImmediate(() => this.#onKernelEvent())
+    setImmediate(() => this.#onKernelEvent(ANY_LINK))
     return lastConsistent ?? dump
   }
 
@@ -109,7 +126,9 @@ class LinuxLinkMonitor implements LinkMonitor {
    * Handles a change notification. The first change is read immediately; changes during the backoff are read together
    * when it ends.
    */
-  #onKernelEvent(): void {
+  #onKernelEvent(index: number): void {
+    this.#changed.add(index)
+
     const waitMs = this.#notBeforeMs - performance.now()
     if (waitMs <= 0) this.#reread()
     else if (!this.#timer || this.#isFailing) this.#rereadAfter(waitMs)
@@ -130,7 +149,7 @@ class LinuxLinkMonitor implements LinkMonitor {
     if (this.#closed) return
 
     const startedMs = performance.now()
-    const links = this.#readOrRetry()
+    const links = this.#readChangedPodLinks() ?? this.#readOrRetry()
     const endedMs = performance.now()
     this.#notBeforeMs = endedMs + Math.max(MIN_READ_INTERVAL_MS, READ_BACKOFF_FACTOR * (endedMs - startedMs))
 
@@ -138,6 +157,21 @@ class LinuxLinkMonitor implements LinkMonitor {
 
     this.#links = links
     for (const listener of this.#listeners) listener()
+  }
+
+  /** Returns the new list if only the interfaces of Pods have changed, and otherwise null. */
+  #readChangedPodLinks(): readonly Link[] | null {
+    const indexes = [...this.#changed]
+    this.#changed.clear()
+    const isTooMany = indexes.length > MAX_SINGLE_READS || this.#newerThanDumps.size > MAX_NEWER_LINKS
+    if (this.#isFailing || isTooMany || !indexes.every((index) => index > 0)) return null
+
+    let links: readonly Link[] | null = this.#links
+    for (const index of indexes) links &&= rereadPodLink(links, index)
+    if (!links) return null
+
+    for (const index of indexes) this.#newerThanDumps.add(index)
+    return links
   }
 
   /**

@@ -101,7 +101,8 @@ export type NativeAddon = Readonly<{
   bfdClose(fastPath: NativeHandle): void
   /** Sends one netlink request and returns the replies; see `netlink_request` in netlink.h. */
   netlinkRequest(protocol: number, request: Uint8Array): Uint8Array | number
-  linksWatch(listener: () => void): NativeHandle | number
+  /** The listener gets the index of the only link that has changed, or -1 if any link may have. */
+  linksWatch(listener: (index: number) => void): NativeHandle | number
   linksUnwatch(watch: NativeHandle): void
   /** Opens a router discovery socket. The listener is called once initially, and once for each `routersArm`. */
   routersOpen(index: number, name: Uint8Array, listener: () => void): NativeHandle | number

@@ -94,6 +94,33 @@ export const LINK_DUMP_REQUESTS: readonly Uint8Array[] = [
   ),
 ]
 
+/** Returns the requests for one link and its addresses. A kernel before 4.20 responds with the addresses of all links. */
+export function encodeSingleLinkRequests(index: number): readonly Uint8Array[] {
+  const encodeHeader = (family: number, length: number) =>
+    Buffer.concat([encodeUint32(family), encodeUint32(index)], length)
+
+  return [
+    encodeNetlinkRequest({ type: GETLINK, isDump: false }, encodeHeader(0, INFO_BYTES)),
+    ...Object.values(ADDRESS_FAMILY_NUMBERS).map((family) =>
+      encodeNetlinkRequest({ type: GETADDR, isDump: true }, encodeHeader(family, ADDR_BYTES)),
+    ),
+  ]
+}
+
+/** Reports whether a reply starts with a veth, whose fields do not depend on any other link. */
+export function isVethReply(reply: Uint8Array): boolean {
+  const [message] = splitNetlinkMessages(reply)
+  return message?.type === NEWLINK && decodeLink(message.body)?.kind === 'veth'
+}
+
+/**
+ * Reports whether a link can change without changing another one, as a Pod's can. The uplink of a bridge decides its
+ * carrier, and the loss of an address silently removes the routes that have it as their source.
+ */
+export function affectsNoOtherLink({ name, master, addresses }: Link): boolean {
+  return addresses.length === 0 && (master === null || GUEST_PORT_PATTERN.test(name))
+}
+
 /**
  * Returns a dump, or no bytes if it begins with another address family than the request names. A kernel without IPv6
  * responds to a request for that family with the addresses of all families.

@@ -19,8 +19,12 @@ int netlink_request(int protocol, const uint8_t *request, size_t request_len, ui
 /* Opens a non-blocking socket that is readable when a link, address or route changes. Returns it or -errno. */
 int netlink_watch_links(void);
 
+#define NETLINK_NO_LINK 0
+#define NETLINK_ANY_LINK (-1)
+
 /*
- * Discards waiting messages. Returns whether a new dump is needed: after a change, and after lost messages (ENOBUFS).
+ * Discards waiting messages. Returns the index of the only link that has changed, or whose addresses or routes have.
+ * Returns NETLINK_NO_LINK if there is none, and NETLINK_ANY_LINK if there are several or messages were lost (ENOBUFS).
  * A route counts as a change only if it is a direct unicast route or replaces another route.
  */
 int netlink_discard(int fd);
