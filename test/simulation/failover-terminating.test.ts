@@ -108,6 +108,34 @@ test("a node's first Pod gets the address at once when the last other Pod termin
   await assertOwner(cluster, SECOND)
 })
 
+test("an address that has moved to a node's first Pod stays there when the delay of another node ends", async () => {
+  const cluster = await SimSpeakerCluster.startAll({ nodes: 3, services: 0 })
+  const [late = '', early = '', old = ''] = rankByHash([...NODES, 'node2'], IP)
+  const [service, slice] = buildServiceObjects(IP, {}, { isLocal: true })
+  assert.ok(service && slice)
+  const putPods = (conditionsByNode: Record<string, object>) => {
+    const endpoints = Object.entries(conditionsByNode).map(([nodeName, conditions], index) => ({
+      addresses: [`10.1.${index}.1`],
+      nodeName,
+      conditions,
+    }))
+    cluster.api.put({ ...slice, endpoints })
+  }
+  const ready = { ready: true }
+  cluster.api.put(service)
+  putPods({ [old]: ready })
+  await assertOwner(cluster, old)
+
+  putPods({ [old]: ready, [early]: ready })
+  await cluster.advance(1_500)
+  putPods({ [old]: ready, [early]: ready, [late]: ready })
+  putPods({ [old]: TERMINATING, [early]: ready, [late]: ready })
+  await cluster.advance(400)
+  assert.deepEqual(cluster.listResponders(IP), [late])
+
+  await assertOwner(cluster, late)
+})
+
 test('an address stays on a node where one of two ready Pods terminates', async () => {
   const cluster = await SimSpeakerCluster.startAll({ nodes: 2, services: 0 })
   putService(cluster, 'web', { ready: true }, { ready: true })
