@@ -52,6 +52,11 @@ function isReady({ canServe, isTerminating }: Endpoint): boolean {
   return canServe && !isTerminating
 }
 
+/** Reports whether a node without a delay has a ready Pod. */
+function hasSettledPod(endpoints: readonly Endpoint[], delays: ReadonlyMap<string, Delay>): boolean {
+  return endpoints.some((endpoint) => isReady(endpoint) && !delays.has(endpoint.nodeName ?? ''))
+}
+
 function findServingNodes(endpoints: readonly Endpoint[]): ReadonlySet<string> {
   return new Set(endpoints.flatMap(({ canServe, nodeName }) => (canServe && nodeName ? nodeName : [])))
 }
@@ -86,13 +91,18 @@ export class EndpointReadinessDelay {
     const newNodes = delaysFirstPod ? findServingNodes(now).difference(findServingNodes(before)) : []
     for (const node of newNodes) this.#start(key, node, { isFirstPod: true })
 
-    const wereTerminating = findTerminatingNodes(before)
-    if (wereTerminating.size === 0) return
-
     // The delay also starts when the old Pod is deleted, because kube-proxy may see the deletion as late as it sees the
     // new Pod.
-    const stillTerminating = findTerminatingNodes(now)
-    for (const node of wereTerminating.difference(stillTerminating)) this.#start(key, node, { isFirstPod: false })
+    const noLongerTerminating = findTerminatingNodes(before).difference(findTerminatingNodes(now))
+    for (const node of noLongerTerminating) this.#start(key, node, { isFirstPod: false })
+
+    const delays = this.#delays.get(key)
+    if (!delays || hasSettledPod(now, delays)) return
+
+    // The first Pods now get traffic. If their delays went on, the first one to end would take it from the others again.
+    for (const [node, { isFirstPod }] of delays) {
+      if (isFirstPod) this.#end(key, node)
+    }
   }
 
   /** Returns the endpoints, with those on the delayed nodes marked as terminating. */
@@ -100,10 +110,10 @@ export class EndpointReadinessDelay {
     const delays = this.#delays.get(key)
     if (!delays) return endpoints
 
-    const hasSettledPod = endpoints.some((endpoint) => isReady(endpoint) && !delays.has(endpoint.nodeName ?? ''))
+    const delaysFirstPods = hasSettledPod(endpoints, delays)
     return endpoints.map((endpoint) => {
       const delay = delays.get(endpoint.nodeName ?? '')
-      const isDelayed = delay !== undefined && (hasSettledPod || !delay.isFirstPod)
+      const isDelayed = delay !== undefined && (delaysFirstPods || !delay.isFirstPod)
       return endpoint.canServe && isDelayed ? { ...endpoint, isTerminating: true } : endpoint
     })
   }
@@ -121,11 +131,17 @@ export class EndpointReadinessDelay {
     delays.get(node)?.timer.cancel()
 
     const expire = () => {
-      delays.delete(node)
-      if (delays.size === 0) this.#delays.delete(key)
+      this.#end(key, node)
       this.#onExpired(key)
     }
 
     delays.set(node, { timer: this.#clock.after(ENDPOINT_READINESS_DELAY_MS, expire), isFirstPod })
+  }
+
+  #end(key: string, node: string): void {
+    const delays = this.#delays.get(key)
+    delays?.get(node)?.timer.cancel()
+    delays?.delete(node)
+    if (delays?.size === 0) this.#delays.delete(key)
   }
 }
