@@ -52,7 +52,7 @@ async function createConnectedClient(t: TestContext) {
     })
   }
   const sendReport = (done: number, errno = 0) =>
-    socket.write(Buffer.concat([Buffer.of(5, 0, 0, 0, 0, 0, 0, done)], AGENT_STATUS_REPORT_BYTES).fill(errno, 49, 50))
+    socket.write(Buffer.concat([Buffer.of(6, 0, 0, 0, 0, 0, 0, done)], AGENT_STATUS_REPORT_BYTES).fill(errno, 49, 50))
   rules.set('a', buildPortList(1))
   rules.start()
   assert.deepEqual(await readCommit(), ['whole', 1])
@@ -90,7 +90,7 @@ for (const { error, remediation } of [
 ] as const) {
   test(`the client of the nftables agent explains ${error} for an enabled table if the removal of the others fails too`, async (t) => {
     const socketPath = `\0metallb-${randomUUID()}`
-    const report = Buffer.concat([Buffer.of(5)], AGENT_STATUS_REPORT_BYTES)
+    const report = Buffer.concat([Buffer.of(6)], AGENT_STATUS_REPORT_BYTES)
     for (const index of AGENT_TABLES.keys()) report.writeUInt16BE(constants.errno[error], 48 + 2 * index)
     const server = createServer((socket) => socket.end(report)).listen(socketPath)
     const failure = Promise.withResolvers<string>()

@@ -186,7 +186,7 @@ test('the connection forwarding table sends each bucket of a balanced address, a
 
 test("the decoder of the nftables agent's reports parses the documented layout and rejects short reports and other versions", () => {
   const bytes = Buffer.from(
-    `0502000000000003${['4', '5', '6', '7', '800000009', '2000000000000', '0', 'a', 'b', 'c'].map((n) => n.padStart(16, '0')).join('')}`,
+    `0602000000000003${['4', '5', '6', '7', '800000009', '2000000000000', '0', 'a', 'b', 'c', 'd'].map((n) => n.padStart(16, '0')).join('')}`,
     'hex',
   )
   const counters = { found: 4, passed: 5, limited: 6, blocked: 7 }
@@ -196,6 +196,7 @@ test("the decoder of the nftables agent's reports parses the documented layout a
     done: 3,
     counters,
     pingCounters: { accepted: 10, denied: 11, limited: 12 },
+    deadPodResets: 13,
     countsDone: 8,
     openConnections: 9,
   })

@@ -14,19 +14,22 @@ import type { FeatureOverheadRun, Latencies } from './nftables-features-worker.t
 const MAX_ADDED_PERCENT = { connect: 22.9, packet: 26.5 }
 const MAX_ADDED_PERCENT_WITH_RETURN_PATH = { connect: 43.8, packet: 80 }
 
+/** The table for dead Pods exists only after a node has failed. */
+const TABLES = SERVICE_TABLES.filter((table) => table !== 'deadPods')
+
 const VARIANTS = [
   {
-    argument: `duplicate:${SERVICE_TABLES.filter((table) => table !== 'returnPath').join()}`,
+    argument: `duplicate:${TABLES.filter((table) => table !== 'returnPath').join()}`,
     name: 'all features but the return path',
     bounds: MAX_ADDED_PERCENT,
   },
   {
-    argument: `duplicate:${SERVICE_TABLES.join()}`,
+    argument: `duplicate:${TABLES.join()}`,
     name: 'all features, return path by dup',
     bounds: MAX_ADDED_PERCENT_WITH_RETURN_PATH,
   },
   {
-    argument: `policyRouting:${SERVICE_TABLES.join()}`,
+    argument: `policyRouting:${TABLES.join()}`,
     name: 'all features, return path by policy routing',
     bounds: MAX_ADDED_PERCENT_WITH_RETURN_PATH,
   },

@@ -23,8 +23,8 @@ import { readCombinedCpuMs } from './cpu-time.ts'
 import { startIsolatedAgent } from './isolated-agent.ts'
 import { type Measurement, median } from './measurement.ts'
 
-/** The redispatch table exists only while a node is dead. */
-const TABLES = SERVICE_TABLES.filter((table) => table !== 'redispatch')
+/** The tables for redispatch and for dead Pods exist only after a node has failed. */
+const TABLES = SERVICE_TABLES.filter((table) => table !== 'redispatch' && table !== 'deadPods')
 const NODES = 30
 const ROUNDS = 15
 const CHANGES_PER_ROUND = 20

@@ -18,6 +18,7 @@ import { registerFleetMetrics } from '../../src/features/fleet/fleet-controller/
 import { registerForwardingMetrics } from '../../src/features/forwarding/speaker/metrics.ts'
 import { registerL2ProbeMetrics } from '../../src/features/l2-probe/speaker/prober-setup.ts'
 import { registerPingMetrics } from '../../src/features/ping/speaker/ping-feature.ts'
+import { registerDeadPodMetrics } from '../../src/features/retry/speaker/dead-pods-feature.ts'
 import { registerReturnPathMetrics } from '../../src/features/return-path/speaker/feature.ts'
 import { registerTrafficMetrics } from '../../src/features/traffic/speaker/metrics.ts'
 import { systemClock } from '../../src/lib/clock.ts'
@@ -99,6 +100,7 @@ function listRegisteredMetrics(daemon: DaemonName | 'control-plane-speaker'): st
     new MoveStats().register(metrics)
     registerForwardingMetrics(metrics, { read: failIfCalled })
     registerPingMetrics(metrics, failIfCalled)
+    registerDeadPodMetrics(metrics, failIfCalled)
     registerNftablesAgentMetrics(metrics, failIfCalled)
     registerReturnPathMetrics(metrics, failIfCalled)
     registerTrafficMetrics(metrics, failIfCalled)

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /*
  * Reads this node's conntrack table: counts the open connections to Service addresses for `kubectl metallb drain`, and
- * finds the connections to a failed API server.
+ * finds the flows to a failed API server or a dead Pod.
  */
 #ifndef METALLB_CONNTRACK_H
 #define METALLB_CONNTRACK_H
@@ -32,5 +32,11 @@ struct tuple {
  */
 bool conntrack_has_stale_target(struct span attributes, const struct list *list, struct tuple *original,
                                 struct tuple *reply);
+
+/*
+ * Returns whether a conntrack entry is a UDP flow. If so, sets the address of `key` to the one that the client uses,
+ * and its match to the Pod's.
+ */
+bool conntrack_parse_udp_flow(struct span attributes, struct key *key);
 
 #endif

@@ -7,6 +7,12 @@
 
 enum { ECHO_REQUEST_IPV4 = 8, ECHO_REQUEST_IPV6 = 128 }; /* RFC 792, RFC 4443 §4.1 */
 
+/*
+ * A packet that is longer than this carries data, however many options its headers have. Keepalives and window probes
+ * are shorter, and have no PSH flag.
+ */
+#define MAX_HEADER_BYTES 120
+
 /* Fields of the TCP header (RFC 9293 §3.1). */
 const struct field SOURCE_PORT = {NFT_PAYLOAD_TRANSPORT_HEADER, 0, 2};
 const struct field PORT = {NFT_PAYLOAD_TRANSPORT_HEADER, 2, 2};
@@ -57,6 +63,12 @@ void if_no_tcp_flag(uint8_t flags) {
   if_tcp();
   load_fields(&FLAGS, 1);
   if_no_bit(&flags, sizeof flags);
+}
+
+void if_no_data(const struct family *family) {
+  if_no_tcp_flag(PSH);
+  load_fields(&family->length, 1);
+  if_u16(NFT_CMP_LTE, MAX_HEADER_BYTES);
 }
 
 void if_ttl(const struct family *family, uint32_t comparison, uint8_t ttl) {

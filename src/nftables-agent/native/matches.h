@@ -11,6 +11,10 @@ extern const struct field PORT;
 /* The TCP flags. */
 enum { FIN = 1, SYN = 2, RST = 4, PSH = 8 };
 
+/* The priorities of chains that run before and after those of any firewall. */
+#define BEFORE_FIREWALLS (-500)
+#define AFTER_FIREWALLS INT32_MAX
+
 /* Matches if any of `bits` is set in the conntrack state or status. */
 void if_conntrack(uint32_t key, uint32_t bits);
 void if_destination_in(const struct family *family, const char *set);
@@ -23,6 +27,8 @@ void if_echo_request(const struct family *family);
 /* Match a TCP packet that has any, or none, of these flags. */
 void if_any_tcp_flag(uint8_t flags);
 void if_no_tcp_flag(uint8_t flags);
+/* Matches a TCP segment that needs no acknowledgment of data, such as a keepalive. */
+void if_no_data(const struct family *family);
 void if_ttl(const struct family *family, uint32_t comparison, uint8_t ttl);
 /* Matches until the lifetime of the rules expires. */
 void if_alive(void);

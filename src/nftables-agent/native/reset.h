@@ -15,4 +15,7 @@
  */
 int reset_stale_connections(const struct family *family, const struct list *list);
 
+/* Deletes the conntrack entry that has these attributes in a dump of a family (NFPROTO_*). Errors are ignored. */
+void delete_conntrack_entry(int netlink, uint8_t family, struct span attributes);
+
 #endif

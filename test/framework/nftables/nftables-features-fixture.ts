@@ -2,7 +2,11 @@
 /** Gives a node's nftables agent the entries of several features at once, on the network of conn-forwarding-fixture.ts. */
 import assert from 'node:assert/strict'
 import { listPingEntries } from '../../../src/features/ping/speaker/nftables-entries.ts'
-import { toRedispatchEntry, toRetryEntry } from '../../../src/features/retry/speaker/nftables-entries.ts'
+import {
+  listDeadPodEntries,
+  toRedispatchEntry,
+  toRetryEntry,
+} from '../../../src/features/retry/speaker/nftables-entries.ts'
 import {
   type GatewayRoute,
   listAddressEntries,
@@ -73,6 +77,7 @@ export async function writeFeatures(
     setEntries('traffic', key, counted)
     setEntries('retry', key, retried)
     setEntries('redispatch', key, [toRedispatchEntry({ ip, pod: DEAD_POD[ip.family] })])
+    setEntries('deadPods', key, listDeadPodEntries({ ip, pod: DEAD_POD[ip.family], verdict: 'dead' }))
   }
   client.start()
   const written = client.waitUntilWritten().then(() => true)

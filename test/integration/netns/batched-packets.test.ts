@@ -123,7 +123,7 @@ test('connection forwarding delivers a fragmented segment if it stays in its net
   await configure('uplink')
 
   assert.deepEqual(await listReceivingHosts(split(STRAY_ACK)), ['pod-1'])
-  assert.equal((await lab.countCopies())['forwarded ipv4'], 1)
+  assert.equal((await lab.countPackets(1))['forwarded ipv4'], 1)
 })
 
 for (const node of NODES) {
@@ -137,7 +137,7 @@ for (const node of NODES) {
       const [incompleteSyn] = split({ flow, ingress: { node, link: 'uplink' } })
 
       assert.deepEqual(await listReceivingHosts([...split(STRAY_ACK), incompleteSyn]), [])
-      assert.equal((await lab.countCopies())['forwarded ipv4'], 1)
+      assert.equal((await lab.countPackets(1))['forwarded ipv4'], 1)
     })
   }
 }
@@ -169,7 +169,7 @@ for (const { title, changes, ttl = 64, blocksCopies } of CROSSING_CASES) {
         assert.deepEqual(await listReceivingHosts([{ ...STRAY_ACK, flow, ttl }]), [], `${family} to ${endpoint}`)
       }
 
-      assert.ok((await lab.countCopies())[`forwarded ${family}`], `no ${family} copy was made`)
+      assert.ok((await lab.countPackets(1))[`forwarded ${family}`], `no ${family} copy was made`)
     }
   })
 }
@@ -199,7 +199,7 @@ for (const family of FAMILIES) {
     await configure('internal', [], { links: { 1: links, 2: links } })
 
     assert.deepEqual(await listReceivingHosts([{ ...STRAY_ACK, flow }]), ['pod-1'])
-    assert.equal((await lab.countCopies())[`forwarded ${family}`], 1)
+    assert.equal((await lab.countPackets(1))[`forwarded ${family}`], 1)
   })
 
   test(`an ${family} copy that has changed networks reaches a connection that the firewall has admitted`, async () => {

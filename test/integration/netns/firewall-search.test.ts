@@ -3,13 +3,14 @@
 import '../../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
 import { after, test } from 'node:test'
+import { TCP_FLAGS } from '../../framework/nftables/conn-forwarding-forged-packets.ts'
 import { createSeededRandomInt } from '../../framework/seeded-random.ts'
 import { Generator } from './firewall-search/generators.ts'
-import { type CopyCounts, Lab, type Scenario } from './firewall-search/lab.ts'
+import { Lab, type PacketCounts, type Scenario } from './firewall-search/lab.ts'
 import { Oracle, type Violation } from './firewall-search/oracle.ts'
-import { formatTestCase } from './firewall-search/packets.ts'
+import { formatTestCase, type TestCase } from './firewall-search/packets.ts'
 import { formatFirewall } from './firewall-search/rulesets.ts'
-import { NODES } from './firewall-search/topology.ts'
+import { FAMILIES, NODES } from './firewall-search/topology.ts'
 
 const TEST_CASES_PER_SEED = 1000
 const DEFAULT_SEEDS = process.env['METALLB_EMULATED'] ? '1-3' : '1-20'
@@ -32,9 +33,14 @@ function formatViolation(seed: number, scenario: Scenario, { description, testCa
   ].join('\n')
 }
 
-test('redispatch, retry and connection forwarding get no random packet past a firewall', async (t) => {
-  const totals: CopyCounts = {}
-  const addToTotals = (counts: CopyCounts) => {
+/** Returns whether a test case has a TCP segment for a connection that is already open. */
+function hasLaterSegment(testCase: TestCase): boolean {
+  return testCase.flat().some(({ tcpFlags = TCP_FLAGS.syn }) => (tcpFlags & TCP_FLAGS.syn) === 0)
+}
+
+test('our tables get no random packet past a firewall, and send no reset to a client that it denies', async (t) => {
+  const totals: PacketCounts = {}
+  const addToTotals = (counts: PacketCounts) => {
     for (const [name, count] of Object.entries(counts)) totals[name] = (totals[name] ?? 0) + count
   }
 
@@ -47,15 +53,26 @@ test('redispatch, retry and connection forwarding get no random packet past a fi
 
       const oracle = new Oracle(lab, scenario)
       const [violation] = await oracle.findViolations(testCases)
-      addToTotals({ packets: testCases.flat(2).length, deliveries: oracle.deliveryCount, ...(await lab.countCopies()) })
-
+      addToTotals({ packets: testCases.flat(2).length, deliveries: oracle.deliveryCount })
       if (violation) assert.fail(formatViolation(seed, scenario, await oracle.shrink(violation)))
+
+      await lab.provokeResets(testCases.filter(hasLaterSegment))
+      for (const node of NODES) {
+        const counts = await lab.countPackets(node)
+        addToTotals(counts)
+
+        const illegalResets = FAMILIES.map((family) => counts[`illegal_resets ${family}`])
+        assert.deepEqual(illegalResets, [0, 0], `With SEARCH_SEEDS=${seed}, node-${node} has sent illegal resets.`)
+      }
     })
   }
 
   // The search proves nothing unless its packets have reached our rules and the receivers.
   t.diagnostic(JSON.stringify(totals))
-  for (const name of ['deliveries', 'redispatched ipv4', 'redispatched ipv6', 'forwarded ipv4', 'forwarded ipv6']) {
+  const packetNames = FAMILIES.flatMap((family) =>
+    ['redispatched', 'forwarded', 'resets'].map((name) => `${name} ${family}`),
+  )
+  for (const name of ['deliveries', ...packetNames]) {
     assert.ok(totals[name], `the count "${name}" is 0`)
   }
 })

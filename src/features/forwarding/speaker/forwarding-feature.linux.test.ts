@@ -23,7 +23,7 @@ async function startFeature(
   { noDup, connectionForwarding }: { noDup: number; connectionForwarding: boolean },
 ) {
   const socketPath = `\0metallb-${randomUUID()}`
-  const report = Buffer.concat([Buffer.of(5, noDup)], AGENT_STATUS_REPORT_BYTES)
+  const report = Buffer.concat([Buffer.of(6, noDup)], AGENT_STATUS_REPORT_BYTES)
   report.writeBigUInt64BE(7n, FOUND_OFFSET)
   const server = createServer((socket) => socket.write(report)).listen(socketPath)
   await once(server, 'listening')

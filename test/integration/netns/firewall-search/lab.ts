@@ -3,7 +3,11 @@
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { createInterface } from 'node:readline'
-import { toRedispatchEntry, toRetryEntry } from '../../../../src/features/retry/speaker/nftables-entries.ts'
+import {
+  listDeadPodEntries,
+  toRedispatchEntry,
+  toRetryEntry,
+} from '../../../../src/features/retry/speaker/nftables-entries.ts'
 import { systemClock } from '../../../../src/lib/clock.ts'
 import type { Ip } from '../../../../src/net/ip.ts'
 import { parseCidr } from '../../../../src/net/prefix.ts'
@@ -18,6 +22,7 @@ import { buildNativeTestTool } from '../../../framework/netns/network-namespace.
 import { run } from '../../../framework/netns/run-command.ts'
 import {
   AGENT_BINARY,
+  applyNftScript,
   buildNetnsCommand,
   listNftObjects,
   NftablesAgentFixture,
@@ -79,8 +84,8 @@ export type Delivery = Readonly<{
   receiver: string
 }>
 
-/** The numbers of copies, under keys such as "redispatched ipv4" and "forwarded ipv6". */
-export type CopyCounts = Record<string, number>
+/** The numbers of copies and resets, under keys such as "redispatched ipv4", "forwarded ipv6" and "resets ipv4". */
+export type PacketCounts = Record<string, number>
 
 /** The fragments of a test case have IDs from 0 to this number - 1. */
 export const IDS_PER_TEST_CASE = 2
@@ -136,25 +141,30 @@ export class Lab {
 
   /** Sends test cases into a cluster, and returns the deliveries of their packets. */
   async send(cluster: ClusterName, testCases: readonly TestCase[]): Promise<readonly Delivery[]> {
-    const sourcePorts = new Map(testCases.flatMap(listFlows).map((flow) => [flow, this.#takeSourcePort(cluster, flow)]))
-
-    const lines = testCases.flatMap((testCase) => {
-      const firstId = this.#takeIds()
-      const encode = (packet: Packet) =>
-        encodeFrame(cluster, packet, { firstId, sourcePort: sourcePorts.get(packet.flow) ?? 0 })
-      return testCase.map((batch) => `${batch.map(encode).join(' ')}\n`)
-    })
-    this.#driver.stdin.write(`${lines.join('')}\n`)
+    const { input, sourcePorts } = this.#encode(cluster, testCases)
+    const output = await this.#exchange(input)
 
     const flowsByPort = new Map([...sourcePorts].map(([flow, port]) => [port, flow]))
-    const output = await this.#readOutput()
     return output.flatMap((line) => parseDelivery(line, flowsByPort) ?? [])
   }
 
-  /** Returns how many copies node-1 has made since `configure`. */
-  async countCopies(): Promise<CopyCounts> {
-    const listing = await listNftObjects('node-1', 'counters')
-    const counts: CopyCounts = {}
+  /**
+   * Sends test cases into the tested cluster twice, with the same ports. In between, it ends the timers of the
+   * connections to dead Pods, so that their repeated data gets a reset.
+   */
+  async provokeResets(testCases: readonly TestCase[]): Promise<void> {
+    const { input } = this.#encode('tested', testCases)
+    await this.#exchange(input)
+
+    const sets = ['ip', 'ip6'].flatMap((ip) => ['started', 'waiting'].map((set) => `${ip} metallb_dead_pods ${set}`))
+    for (const node of NODES) await applyNftScript(`node-${node}`, sets.map((set) => `flush set ${set}`).join('\n'))
+    await this.#exchange(input)
+  }
+
+  /** Returns how many copies and resets a node has sent since `configure`. */
+  async countPackets(node: NodeNumber): Promise<PacketCounts> {
+    const listing = await listNftObjects(`node-${node}`, 'counters')
+    const counts: PacketCounts = {}
 
     for (const [, ip, body = ''] of listing.matchAll(/table (ip6?) observer \{(.*?)\n\}/gs)) {
       for (const [, name, packets] of body.matchAll(/counter (\w+) \{\s*packets (\d+)/g)) {
@@ -168,6 +178,19 @@ export class Lab {
     for (const speaker of this.#speakers) speaker.close()
     this.#driver.kill()
     stopForwardingFixture()
+  }
+
+  /** Returns the input for packet-driver.c, and the new source port of each flow. */
+  #encode(cluster: ClusterName, testCases: readonly TestCase[]) {
+    const sourcePorts = new Map(testCases.flatMap(listFlows).map((flow) => [flow, this.#takeSourcePort(cluster, flow)]))
+
+    const lines = testCases.flatMap((testCase) => {
+      const firstId = this.#takeIds()
+      const encode = (packet: Packet) =>
+        encodeFrame(cluster, packet, { firstId, sourcePort: sourcePorts.get(packet.flow) ?? 0 })
+      return testCase.map((batch) => `${batch.map(encode).join(' ')}\n`)
+    })
+    return { input: lines.join(''), sourcePorts }
   }
 
   #takeSourcePort(cluster: ClusterName, flow: Flow): number {
@@ -187,7 +210,10 @@ export class Lab {
     return firstId
   }
 
-  async #readOutput(): Promise<readonly string[]> {
+  /** Passes batches to packet-driver.c, and returns the lines of their deliveries. */
+  async #exchange(input: string): Promise<readonly string[]> {
+    this.#driver.stdin.write(`${input}\n`)
+
     const lines: string[] = []
 
     for (;;) {
@@ -212,7 +238,7 @@ async function resetNode(cluster: ClusterName, node: NodeNumber, scenario: Scena
 
 /** Gives an agent the entries of all features that are on by default, and of direct server return. */
 function startSpeaker(node: NodeNumber, socketPath: string, scenario: Scenario): NftablesAgentClient {
-  const tables = ['forwarding', 'retry', 'redispatch'] as const
+  const tables = ['forwarding', 'retry', 'redispatch', 'deadPods'] as const
   const speaker = new NftablesAgentClient({ socketPath, tables, clock: systemClock, onChange() {} })
 
   for (const family of FAMILIES) {
@@ -220,10 +246,14 @@ function startSpeaker(node: NodeNumber, socketPath: string, scenario: Scenario):
       const service = `default/${name}-${family}`
       const ip = getIp(name, family)
       const avoided = scenario.avoided.map((pod) => toRedispatchEntry({ ip, pod: getIp(pod, family) }))
+      const dead = scenario.avoided.flatMap((pod) =>
+        listDeadPodEntries({ ip, pod: getIp(pod, family), verdict: 'dead' }),
+      )
 
       speaker.set(service, { forwards: listForwardingEntries(node, name, family, scenario), rejects: [] })
       speaker.setEntries('retry', service, [toRetryEntry({ ip, port: SERVICE_PORT })])
       speaker.setEntries('redispatch', service, avoided)
+      speaker.setEntries('deadPods', service, dead)
     }
   }
 

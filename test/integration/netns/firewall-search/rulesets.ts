@@ -143,17 +143,37 @@ function formatKubeProxy(node: NodeNumber, family: Family, secondChoiceTtl: numb
 /**
  * Counts the copies, which are the only untracked packets with the source port of a flow. It also drops the replies to
  * the flows, because a reset from the node would end a flow, or count as one of its deliveries.
+ *
+ * Before that, it counts the resets that the node sends on behalf of a Pod. Such a reset is illegal unless the firewall
+ * has let its flow pass to a load balancer address. One of the node's own sockets is the only other sender of resets.
  */
 function formatObserverTable(family: Family): string {
   const isFromFlow = `meta l4proto { tcp, udp } th sport >= ${FIRST_SOURCE_PORT}`
   const isReply = `meta l4proto { tcp, udp } th dport >= ${FIRST_SOURCE_PORT}`
 
-  return `table ${getNftFamily(family)} observer {
+  const ip = getNftFamily(family)
+  const loadBalancers = LOAD_BALANCER_ADDRESSES.map((name) => getAddress(name, family))
+  const isForSocket = `ct reply ${ip} saddr ${getAddress('node-1/uplink', family)}`
+
+  return `table ${ip} observer {
     counter redispatched {}
     counter forwarded {}
+    counter resets {}
+    counter illegal_resets {}
+    set admitted { type inet_service; flags dynamic; size 65535; }
+    chain forward {
+      type filter hook forward priority filter + 1;
+      ct original ${ip} daddr { ${loadBalancers.join()} } meta l4proto tcp add @admitted { tcp sport }
+    }
+    chain judge_reset {
+      ${isForSocket} return
+      tcp dport @admitted counter name resets return
+      counter name illegal_resets
+    }
     chain input { type filter hook input priority raw; ${isReply} drop; }
     chain output {
       type filter hook output priority raw;
+      tcp flags & rst != 0 ct status dnat ct direction reply jump judge_reset
       ${isReply} drop
       ct state untracked ${isFromFlow} oif lo counter name redispatched
       ct state untracked ${isFromFlow} oif != lo counter name forwarded
