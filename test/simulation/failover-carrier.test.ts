@@ -232,8 +232,9 @@ test('with the fast detector, no address moves when the switch that carries memb
   assert.deepEqual([record.stop().changeCount, cluster.countLogEvents('speakerLost')], [0, 0])
 })
 
-test('with two NICs, a node whose memberlist link is down keeps answering, and each address has one owner once it is back', async () => {
+test('with two NICs and no roll call, a node whose memberlist link is down keeps answering, and each address has one owner once it is back', async () => {
   const cluster = await SimSpeakerCluster.startAll(THREE_NODES, { links: TWO_NICS })
+  cluster.rollCall.passes = () => false
   const node = cluster.getNode(0)
   const own = cluster.listOwnedAddresses(node)
   unplug(cluster, node, [UNPLUGGED, CLIENT_LINK])

@@ -17,6 +17,13 @@ async function startQuietCluster(nodes: number, links: readonly LinkSpec[] = ['e
   return cluster
 }
 
+/** Like `startQuietCluster`, but the switches drop the roll call, so that only the holds protect the peers. */
+async function startWithoutRollCall(nodes: number, links: readonly LinkSpec[]): Promise<SimSpeakerCluster> {
+  const cluster = await startQuietCluster(nodes, links)
+  cluster.rollCall.passes = () => false
+  return cluster
+}
+
 /** Returns a live set of the addresses that a node announces from now on. */
 function recordAnnouncements(node: SimSpeakerNode): ReadonlySet<string> {
   const announced = new Set<string>()
@@ -44,7 +51,7 @@ for (const { name, links, linksDuringReset } of [
   { name: 'one of its two cards is reset', links: ['eth0', SECOND_LINK], linksDuringReset: [NO_CARRIER, SECOND_LINK] },
 ]) {
   test(`a node that has claimed all addresses announces only its own after ${name}`, async (t) => {
-    const cluster = await startQuietCluster(3, links)
+    const cluster = await startWithoutRollCall(3, links)
     const node = cluster.getNode(0)
     const own = cluster.listOwnedAddresses(node)
 
@@ -71,8 +78,8 @@ function pullClusterCable(cluster: SimSpeakerCluster, node: SimSpeakerNode): voi
   cluster.setLinks(node, [NO_CARRIER, SECOND_LINK])
 }
 
-test('one of three nodes answers but does not announce while its link to the cluster has no carrier', async () => {
-  const cluster = await startQuietCluster(3, ['eth0', SECOND_LINK])
+test('without the roll call, one of three nodes answers but does not announce while its link to the cluster has no carrier', async () => {
+  const cluster = await startWithoutRollCall(3, ['eth0', SECOND_LINK])
   const node = cluster.getNode(0)
   const own = cluster.listOwnedAddresses(node)
   const announced = recordAnnouncements(node)
@@ -88,8 +95,8 @@ test('one of three nodes answers but does not announce while its link to the clu
   assert.deepEqual(announced, new Set(own))
 })
 
-test('a speaker that starts while its link to a cluster of three has no carrier announces nothing', async () => {
-  const cluster = await startQuietCluster(3, ['eth0', SECOND_LINK])
+test('without the roll call, a speaker that starts while its link to a cluster of three has no carrier announces nothing', async () => {
+  const cluster = await startWithoutRollCall(3, ['eth0', SECOND_LINK])
   cluster.crash(cluster.getNode(0))
   const node = await cluster.addSpeaker(0, { ...FAST_DETECTOR, links: [NO_CARRIER, SECOND_LINK] })
   const announced = recordAnnouncements(node)

@@ -36,6 +36,7 @@ for (const nodes of [3, 4, 10]) {
 test('one-way loss between the only two nodes makes both announce every address until the path recovers', async () => {
   const cluster = await SimSpeakerCluster.startAll({ nodes: 2 })
   cluster.network.setLoss(cluster.getNode(0).address, cluster.getNode(1).address, 1)
+  cluster.rollCall.passes = ({ from }) => from !== cluster.getNode(0).address
   await cluster.advance(20_000)
   // The node whose packets are lost gets no acks for its pings, so it also declares its peer dead.
   for (const node of cluster.nodes) assert.deepEqual(cluster.listOwnedAddresses(node), cluster.ips)

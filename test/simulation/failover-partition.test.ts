@@ -68,6 +68,8 @@ test('with the fast detector, 33 speakers with a partial BFD mesh converge withi
 for (const isolatedCount of [1, 2]) {
   test(`every owner sends gratuitous ARP after a partition that isolated ${isolatedCount} of four nodes heals`, async () => {
     const cluster = await SimSpeakerCluster.startAll({ nodes: 4 })
+    // With the roll call, an address can have a single owner before the memberlist has healed.
+    cluster.rollCall.passes = () => false
     await cluster.advance(10_000)
     cluster.isolate(...cluster.nodes.slice(0, isolatedCount))
     await cluster.advance(20_000)

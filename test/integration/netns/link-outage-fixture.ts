@@ -172,7 +172,7 @@ export async function startCluster(): Promise<void> {
 
 /**
  * Gives each node a second NIC on a separate switch with the subnet 10.0.1.0/24. Node N has the MAC address
- * 02:00:00:00:01:0N.
+ * 02:00:00:00:01:0N. That switch drops the roll call, so the speakers fall back on the passive mode.
  */
 export async function addClientNics(): Promise<void> {
   const cables = NODES.flatMap((node) => [
@@ -181,6 +181,10 @@ export async function addClientNics(): Promise<void> {
   ])
   const bridge = ['link add clients up type bridge', 'address add 10.0.1.254/24 dev clients']
   await run(['ip', '-n', 'router', '-batch', '-'], [...bridge, ...cables].join('\n'))
+  await applyNftScript(
+    'router',
+    'table bridge clients { chain forward { type filter hook forward priority 0; iifname "client*" udp dport 7948 drop; }; }',
+  )
   for (const node of NODES) {
     await run(['ip', '-n', `node-${node}`, '-batch', '-'], `address add 10.0.1.${node}/24 dev lan\nlink set lan up`)
   }

@@ -19,6 +19,10 @@ export function buildControlPlaneMonitorRules(cluster: ControlPlaneCluster): Mon
       cluster.nodes.every(({ quorumLostMs }) => quorumLostMs !== null) ? 'failover without a quorum' : null,
     // The VIP has no preferred owner, so it never has a reason to leave a node without a fault.
     isHarmful: () => true,
+    losesRollCall: ({ address }, sinceMs) =>
+      cluster.setup.rollCall === 'blocked' || cluster.network.findLoss(address, sinceMs) > 0,
+    isDeaf: (node) => cluster.isDeafToRouter(node),
+    countReachedSpeakers: (node) => cluster.network.countReachedSpeakers(node),
   }
 }
 

@@ -21,6 +21,7 @@ import { SimBfdFastPath } from '../../framework/fake/bfd-fast-path.ts'
 import { type AgentCondition, SimControlPlaneAgent } from '../../framework/fake/control-plane-agent.ts'
 import { SimNeighborFastPath } from '../../framework/fake/neighbor-fast-path.ts'
 import { SimLinks } from '../../framework/fake/network-links.ts'
+import type { SimRollCallNetwork } from '../../framework/fake/roll-call-network.ts'
 import { SuspendableClock } from '../../framework/fake/suspendable-clock.ts'
 
 /** What a process gets from its machine and from the network. */
@@ -31,6 +32,8 @@ export type ProcessEnvironment = Readonly<{
   gateway: string
   clock: Clock
   network: SocketFactory
+  address: string
+  rollCall: SimRollCallNetwork
   random(): number
   /** Sends an ARP request or a neighbor solicitation, and returns the replies. */
   probeNeighbor(frame: Uint8Array): readonly Uint8Array[]
@@ -125,7 +128,7 @@ export class ControlPlaneProcess {
   }
 
   #buildHost(): ControlPlaneHost {
-    const { args, gateway, network, random, probeNeighbor } = this.#environment
+    const { args, gateway, network, address, rollCall, random, probeNeighbor } = this.#environment
     const flags = parseFlags(CONTROL_PLANE_FLAGS, args, {}).values
     const parsed = parseControlPlaneSettings(flags)
     assert.ok(parsed.ok)
@@ -152,6 +155,7 @@ export class ControlPlaneProcess {
         random,
         openBfdFastPath: () => this.#bfdFastPath,
         openReplySocket: () => new SimArpProbeSocket(probeNeighbor),
+        openRollCallSocket: rollCall.connect(address, { links, clock }),
         readGateways: () => [gateway],
         createAgent: ({ onChange }) => {
           this.#agent.onChange = () => onChange(this.#agent.state)

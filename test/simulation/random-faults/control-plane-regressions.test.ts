@@ -5,7 +5,7 @@ import { test } from 'node:test'
 import { CONTROL_PLANE_SIMULATION } from './control-plane-simulation.ts'
 import { playHistory } from './history.ts'
 
-const THREE_NODES = { nodeCount: 3, family: 'IPv4', rejectsProbes: false } as const
+const THREE_NODES = { nodeCount: 3, family: 'IPv4', rejectsProbes: false, rollCall: 'blocked' } as const
 /** The `target` of a fault that hits the node which has the clients. */
 const OWNER = 0
 
@@ -158,5 +158,35 @@ for (const fault of ['carrierLoss', 'blackhole']) {
         await playHistory(CONTROL_PLANE_SIMULATION, { seed: 1, setup: THREE_NODES, events })
       }
     }
+  })
+}
+
+test('ControlPlaneSpeaker does not take back a VIP that it has yielded behind a blocked gossip port', async () => {
+  await playHistory(CONTROL_PLANE_SIMULATION, {
+    seed: 9854,
+    setup: { nodeCount: 5, family: 'IPv6', rejectsProbes: false, rollCall: 'lossy' },
+    events: [
+      { fault: 'apiServerHang', afterMs: 9342, durationMs: 20_647, target: 31, variant: 208 },
+      { fault: 'blockedGossipPort', afterMs: 176, durationMs: 37_585, target: 252, variant: 231 },
+      { fault: 'apiServerHang', afterMs: 39, durationMs: 2281, target: 248, variant: 213 },
+      { fault: 'deafness', afterMs: 42, durationMs: 9898, target: 103, variant: 169 },
+      { fault: 'blockedGossipPort', afterMs: 11_839, durationMs: 19_327, target: 381, variant: 391 },
+      { fault: 'deafness', afterMs: 37, durationMs: 438, target: 182, variant: 402 },
+      { fault: 'blockedGossipPort', afterMs: 163, durationMs: 7017, target: 234, variant: 140 },
+    ],
+  })
+})
+
+for (const family of ['IPv4', 'IPv6'] as const) {
+  test(`ControlPlaneSpeaker takes no ${family} VIP from its owner behind a firewall, although it cannot turn passive`, async () => {
+    const exceptions = new Set<string>()
+    const setup = { ...THREE_NODES, family, rejectsProbes: true, rollCall: 'reliable' } as const
+
+    for (const target of [1, 3, 5]) {
+      const events = [{ fault: 'lostPeers', afterMs: 5000, durationMs: 20_000, target, variant: 0 }]
+      await playHistory(CONTROL_PLANE_SIMULATION, { seed: 1, setup, events }, exceptions)
+    }
+
+    assert.deepEqual(exceptions.intersection(new Set(['split brain', 'rejected probes'])), new Set())
   })
 }

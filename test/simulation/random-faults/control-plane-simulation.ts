@@ -8,6 +8,7 @@ import { buildControlPlaneMonitorRules } from './control-plane-monitor.ts'
 import { FAST_REPAIR_MS } from './faulty-network.ts'
 import type { HistoryContext, Simulation } from './history.ts'
 import { assertRecovery } from './layer2-invariants.ts'
+import { ROLL_CALL_DELIVERIES } from './roll-call-medium.ts'
 import { RouterMonitor } from './router-monitor.ts'
 
 /** After this time without a request, a passive node no longer counts the next one as repeated. */
@@ -26,6 +27,7 @@ const SETUPS: fc.Arbitrary<ControlPlaneSetup> = fc.record({
   nodeCount: fc.constantFrom(1, 2, 2, 3, 3, 3, 3, 5),
   family: fc.constantFrom('IPv4', 'IPv6'),
   rejectsProbes: fc.constantFrom(false, false, false, true),
+  rollCall: ROLL_CALL_DELIVERIES,
 })
 
 export const CONTROL_PLANE_SEARCH = {
@@ -36,10 +38,10 @@ export const CONTROL_PLANE_SEARCH = {
   durationsMs: [300, 450, 700, 1300, 2200, 3000, 4500, 6500, 9000, 20_000, 40_000],
 }
 
-function describeSetup({ nodeCount, family, rejectsProbes }: ControlPlaneSetup): string {
+function describeSetup({ nodeCount, family, rejectsProbes, rollCall }: ControlPlaneSetup): string {
   const probes = rejectsProbes ? 'reject' : 'accept'
 
-  return `A control plane of ${nodeCount} with an ${family} VIP, whose API servers ${probes} the health probes.`
+  return `A control plane of ${nodeCount} with an ${family} VIP, whose API servers ${probes} the health probes. The roll call is ${rollCall}.`
 }
 
 async function startAndMonitor(setup: ControlPlaneSetup, context: HistoryContext): Promise<ControlPlaneCluster> {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The rules by which router-monitor.ts judges a Layer 2 history while its faults last. */
 import { type FaultKind, type FaultLog, isOutage } from './fault-log.ts'
-import { type Host, isForwardingConfigured, type Layer2Cluster } from './layer2-cluster.ts'
+import { type Host, haveDifferentKeys, isForwardingConfigured, type Layer2Cluster } from './layer2-cluster.ts'
 import { type LiveNode, WORKLOADS } from './layer2-workloads.ts'
 import { AFTERMATH_MS, type Failover, type MonitorRules, type Move } from './router-monitor.ts'
 
@@ -23,7 +23,13 @@ export function buildLayer2MonitorRules(cluster: Layer2Cluster): MonitorRules<Ho
     listPendingFailovers: () => listPendingFailovers(cluster),
     findFailoverException: (from) => findFailoverException(cluster, from),
     isHarmful: (move, faults) => isHarmful(cluster, move, faults),
-    haveDifferentKeys: (a, b) => a.key !== b.key,
+    haveDifferentKeys,
+    losesRollCall: ({ address }, sinceMs) => {
+      const { rollCall, linkCount } = cluster.setup
+      return rollCall === 'blocked' || (linkCount === 1 && cluster.network.findLoss(address, sinceMs) > 0)
+    },
+    isDeaf: (host) => cluster.isDeafToRouter(host),
+    countReachedSpeakers: (host) => cluster.network.countReachedSpeakers(host),
   }
 }
 
@@ -86,7 +92,7 @@ function findFailoverException(cluster: Layer2Cluster, from: Host): string | nul
   const successors = cluster.nodes.filter((host) => host.state === 'running' && cluster.isReachableFromRouter(host))
 
   // A speaker with another key has never seen the failed node as a member, so it does not notice the failure.
-  if (successors.some(({ key }) => key !== from.key)) return 'failover during a key change'
+  if (successors.some((host) => haveDifferentKeys(host, from))) return 'failover during a key change'
 
   // The router may still have an entry from the time of the different keys, and its correction is rate-limited.
   const hasNewKey = cluster.clock.monotonicMs() - from.keyChangedMs < REANNOUNCE_INTERVAL_MS

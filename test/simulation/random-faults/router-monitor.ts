@@ -32,18 +32,27 @@ export type MonitorRules<Node extends Machine> = Readonly<{
   findFailoverException(from: Node): string | null
   /** Returns whether two speakers cannot read each other's gossip. */
   haveDifferentKeys?(a: Node, b: Node): boolean
+  /** Returns whether most of a speaker's roll call may have been lost at any time since `sinceMs`. */
+  losesRollCall(node: Node, sinceMs: number): boolean
+  /** Returns whether a machine's announcements reach the router, although it receives nothing. */
+  isDeaf(node: Node): boolean
+  countReachedSpeakers(node: Node): number
 }>
 
 /** A fault can still delay a failover for this long after its end. */
 export const AFTERMATH_MS = 10_000
 /** The time for a failover beside another fault. */
 const LATE_FAILOVER_MS = 10_000
+/** A node that receives nothing takes its BFD sessions down itself, which leaves the verdict to the memberlist. */
+const DEAF_FAILOVER_MS = 10_000
 /** A partition or a silent link can hide a failure from the successor, or its announcements from the router. */
 const NETWORK_FAULTS: ReadonlySet<FaultKind> = new Set(['partitioned', 'clusterLinkDown', 'blackholed'])
 /** After a partition has healed, its sides find each other within this time. */
 const SPLIT_BRAIN_MS = 5000
 /** A node on a silent link probes its peers this long before it sends a round. */
 const PROBE_BEFORE_ROUND_MS = 5
+/** The owner of an address corrects a deaf node's announcement within this time. */
+const DEFENCE_MS = 10
 
 /** Watches the router's neighbor cache. A violation is thrown from a timer, which ends the history. */
 export class RouterMonitor<Node extends Machine> {
@@ -130,7 +139,7 @@ export class RouterMonitor<Node extends Machine> {
       timer = clock.after(remainingMs, checkDeadline)
     }
 
-    let timer = clock.after(limitMs, checkDeadline)
+    let timer = clock.after(this.#rules.isDeaf(from) ? DEAF_FAILOVER_MS : limitMs, checkDeadline)
     return { cancel: () => timer.cancel() }
   }
 
@@ -177,9 +186,15 @@ export class RouterMonitor<Node extends Machine> {
     const isBystander = this.#faults.listByMachine(from).length === 0
     if (!isBystander || !this.#rules.isHarmful(move, this.#faults)) return
 
+    const message = `${to.name} has taken ${ip} from ${from.name}, which has had no fault`
     const exception = this.#findException(move)
-    if (exception) recordException(exception)
-    else clock.after(0, () => assert.fail(`${to.name} has taken ${ip} from ${from.name}, which has had no fault`))
+    if (exception) {
+      recordException(exception)
+    } else if (this.#rules.isDeaf(to)) {
+      clock.after(DEFENCE_MS, () => assert.ok(this.#rules.clients.lookUp(ip) !== to.name, message))
+    } else {
+      clock.after(0, () => assert.fail(message))
+    }
   }
 
   #findException({ from, to }: Move<Node>): string | null {
@@ -191,7 +206,12 @@ export class RouterMonitor<Node extends Machine> {
     const pause = findFault('paused', nowMs - SPLIT_BRAIN_MS)
     const isPartitioned = findFault('partitioned', (pause?.beginMs ?? nowMs) - SPLIT_BRAIN_MS) !== undefined
     const wasPartitionedInPause = pause && (this.#partitionedInPauseMs.get(to) ?? -Infinity) >= pause.beginMs
-    if (isPartitioned || wasPartitionedInPause || this.#rules.haveDifferentKeys?.(from, to)) return 'split brain'
+    const isApart = isPartitioned || wasPartitionedInPause
+    const lacksRollCall = this.#rules.losesRollCall(to, (pause?.beginMs ?? nowMs) - SPLIT_BRAIN_MS)
+    if ((isApart && lacksRollCall) || this.#rules.haveDifferentKeys?.(from, to)) return 'split brain'
+
+    const { countReachedSpeakers } = this.#rules
+    if (isApart && countReachedSpeakers(to) > countReachedSpeakers(from)) return 'larger group'
 
     // The last survivor must announce although nobody answers it. A link that returns after the probe looks the same.
     const lastFault = this.#faults.listByMachine(to).findLast(({ kind }) => isOutage(kind))

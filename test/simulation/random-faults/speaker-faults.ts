@@ -2,11 +2,13 @@
 /** The faults of processes and of the network, which the Layer 2 and the control-plane histories share. */
 import type { FaultyNetwork, Machine } from './faulty-network.ts'
 import { type Fault, type FaultEvent, pick } from './history.ts'
+import type { RollCallDelivery } from './roll-call-medium.ts'
 
 /** What these faults need from a cluster. */
 export interface SpeakerCluster {
   readonly nodes: readonly Machine[]
   readonly network: FaultyNetwork
+  readonly setup: Readonly<{ rollCall: RollCallDelivery }>
   note(sentence: string): void
   sleep(durationMs: number): Promise<void>
   pickNode(selector: number): Machine
@@ -31,6 +33,7 @@ export const SPEAKER_FAULTS = {
   blackhole: hitNode('passes no packets, but keeps its carrier', ({ network }, node, ms) =>
     network.blackhole(node, ms),
   ),
+  deafness: receiveNothing,
   lostPeers: hitNode('reaches its gateway, but no peer', ({ network }, node, ms) => network.separate([node], ms)),
   blockedGossipPort: hitNode('has its gossip port blocked', ({ network }, node, ms) =>
     network.blockGossipPort(node, ms),
@@ -73,6 +76,15 @@ async function restartWhileCutOff(cluster: SpeakerCluster, node: Machine, durati
   await cluster.stopSpeaker(node)
 
   await Promise.all([cluster.network.separate([node], durationMs), cluster.startSpeaker(node)])
+}
+
+/** Without the roll call, such a node takes all addresses. docs/reference/limits.md says so. */
+async function receiveNothing(cluster: SpeakerCluster, { target, durationMs }: FaultEvent): Promise<void> {
+  if (cluster.setup.rollCall === 'blocked') return
+  const node = cluster.pickNode(target)
+
+  cluster.note(`${node.name} receives nothing, but still sends, for ${durationMs} ms`)
+  await cluster.network.deafen(node, durationMs)
 }
 
 async function loseOutgoingPackets(
