@@ -92,6 +92,7 @@ const ENTRIES = {
 
   // What only a speaker can detect on its node.
   speakerUnreachable: { severity: 'error', mergeBy: 'cause' },
+  clusterSplit: { severity: 'error', mergeBy: 'cause' },
   gossipPortBlocked: { severity: 'error', mergeBy: 'cause' },
   speakerIndirectOnly: { severity: 'warning', mergeBy: 'cause' },
   speakerBfdDown: { severity: 'warning', mergeBy: 'cause', pollIntervalMs: POLL_INTERVAL_MS },

@@ -106,6 +106,8 @@ export type NativeAddon = Readonly<{
   linksUnwatch(watch: NativeHandle): void
   /** Opens a router discovery socket. The listener is called once initially, and once for each `routersArm`. */
   routersOpen(index: number, name: Uint8Array, listener: () => void): NativeHandle | number
+  /** Like `routersOpen`, but for any open socket. Only `routersArm` and `routersClose` accept the handle. */
+  socketWatch(descriptor: number, listener: () => void): NativeHandle
   routersArm(routers: NativeHandle): void
   /**
    * Reads one message into `out`: sender (16 bytes), hop limit (1 byte) and ICMPv6 message. Returns the total length,

@@ -42,7 +42,7 @@ const REPLY_FILTERS: Readonly<Record<NeighborProtocol, readonly BpfInstruction[]
 }
 const WHOLE_FRAME = 0xffff_ffff
 /** Size of the receive buffer. A longer frame is truncated and then fails to parse as a reply. */
-const MAX_FRAME_BYTES = 1514
+export const MAX_FRAME_BYTES = 1514
 
 /**
  * Opens a packet socket that receives all ARP replies or neighbor advertisements on a link. Throws an OperationalError
@@ -84,8 +84,8 @@ const SYN_REPLY_LAYOUTS = {
 /** The offset at which a BPF program reads the EtherType (SKF_AD_OFF + SKF_AD_PROTOCOL). */
 const ETHER_TYPE_OFFSET = 0xffff_f000
 /** The size of struct sockaddr_ll of packet(7), and the byte offsets of its fields. */
-const SOCKADDR_LL = { bytes: 20, protocolAt: 2, indexAt: 4, macLengthAt: 11, macAt: 12 } as const
-const MAC_BYTES = 6
+export const SOCKADDR_LL = { bytes: 20, protocolAt: 2, indexAt: 4, macLengthAt: 11, macAt: 12 } as const
+export const MAC_BYTES = 6
 
 /** Sends and receives IP packets without their link-layer header. */
 export type TcpSynSocket = Readonly<{

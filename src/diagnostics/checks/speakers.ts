@@ -10,7 +10,7 @@ export const SPEAKER_CHECKS: readonly DoctorCheck[] = [
   createSpeakerCheck({
     group: 'speakers',
     subject: 'Memberlist between speakers',
-    codes: ['speakerUnreachable', 'unidentifiedResponder', ...GOSSIP_BLOCKED_CODES],
+    codes: ['clusterSplit', 'speakerUnreachable', 'unidentifiedResponder', ...GOSSIP_BLOCKED_CODES],
   }),
   createSpeakerCheck({
     group: 'speakers',

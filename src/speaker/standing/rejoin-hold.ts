@@ -64,6 +64,10 @@ export class RejoinHold {
     })
   }
 
+  get isActive(): boolean {
+    return this.#timer !== undefined
+  }
+
   /** Ends the hold if all peers are found. Call it whenever all Services are planned for the current members. */
   onAllPlanned(): void {
     const { link, speakerList } = this.#options

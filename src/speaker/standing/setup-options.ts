@@ -5,6 +5,7 @@ import type { Clock } from '../../lib/clock.ts'
 import type { Log } from '../../lib/log.ts'
 import type { BfdFastPath } from '../../net/bfd-fast-path.ts'
 import type { LinkMonitor } from '../../net/links.ts'
+import type { OpenRollCallSocket } from '../../net/roll-call-socket.ts'
 import type { SocketFactory } from '../../net/socket-interfaces.ts'
 import type { HealthCheckRunnerOptions } from '../health-checks/runner.ts'
 import type { ProbeSenderAddressPolicy } from '../layer2/probe-sender-policy.ts'
@@ -57,6 +58,8 @@ export type SpeakerMembershipDeps = Readonly<{
   random(): number
   openBfdFastPath(): BfdFastPath
   openReplySocket: MemberlistLinkOptions['openSocket']
+  /** Without it, the speaker takes no part in the roll call. */
+  openRollCallSocket?: OpenRollCallSocket
   readGateways: MemberlistLinkOptions['readGateways']
   /** The CPU limit of this process, if it has one. */
   cpuLimitMillicores?: number | null

@@ -14,10 +14,13 @@ import { readCpuLimitMillicores } from '../../os/cpu-limit.ts'
 import { createLinuxSocketFactory } from '../../os/memberlist-sockets.ts'
 import { openArpNdpProbeSocket } from '../../os/packet-sockets.ts'
 import { readDefaultGateways } from '../../os/procfs.ts'
+import { openRollCallSocket } from '../../os/roll-call-socket.ts'
 import { createHealthChecks } from '../health-checks/setup.ts'
 import { formatMemberlistSettings } from '../membership/config.ts'
 import { startEventLoopWatchdog } from '../membership/event-loop-watchdog.ts'
 import { NodeCache } from '../membership/node-cache.ts'
+import { startRollCall } from '../roll-call/setup.ts'
+import { SplitReporter } from '../roll-call/split-reporter.ts'
 import { BootDelay } from './boot-delay.ts'
 import { MembershipCoordinator } from './coordinator.ts'
 import { Layer2DrainSequencer } from './drain.ts'
@@ -83,12 +86,18 @@ export async function createSpeakerMembership(options: SpeakerMembershipOptions)
   const rejoinHold = new RejoinHold({ ...options, ...detection, clock })
   shutdown.defer(() => rejoinHold.end())
 
+  // A speaker that cannot answer ARP lacks the capability for the roll call's socket too.
+  const openSocket = options.l2Disabled ? undefined : deps.openRollCallSocket
+  const split = new SplitReporter({ config, nodes, clock, log })
+  const rollCall = openSocket ? startRollCall({ ...options, ...detection, rejoinHold, split, clock }, openSocket) : null
+  if (rollCall) shutdown.add(rollCall)
+
   const lastResort = shutdown.add(new LastResortTracker({ ...options, speakerList, clock }))
   const bootDelay = options.bootDelay
     ? shutdown.add(new BootDelay({ ...options.bootDelay, ...detection, node, clock, log }))
     : null
 
-  const parts = { ...detection, lastResort, nodes, health, linkMetadata, drain, rejoinHold, responder }
+  const parts = { ...detection, lastResort, nodes, health, linkMetadata, drain, rejoinHold, rollCall, split, responder }
   return new MembershipCoordinator({ ...parts, bootDelay, node, config, drainOnCordon, shutdown })
 }
 
@@ -110,6 +119,7 @@ function createSystemDeps(): SpeakerMembershipDeps {
     openBfdFastPath: startBfdFastPath,
     readGateways: readDefaultGateways,
     openReplySocket: openArpNdpProbeSocket,
+    openRollCallSocket,
     cpuLimitMillicores: readCpuLimitMillicores(),
   }
 }

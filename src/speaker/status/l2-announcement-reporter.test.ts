@@ -125,3 +125,26 @@ test('L2AnnouncementReporter emits announceFailed once, with the local interface
   reporter.onServicePlanned(failing)
   assert.equal(messages.length, 1)
 })
+
+test('L2AnnouncementReporter clears the status of a Service while all its addresses are yielded', () => {
+  const yielded = new Set<string>()
+  const statuses: boolean[] = []
+  const reporter = new L2AnnouncementReporter({
+    node: 'n',
+    localInterfaces: () => new Set(['eth0']),
+    answeringInterfaces: () => ['eth0'],
+    isYielded: (ip) => yielded.has(ip),
+    event: () => assert.fail('a yield needs no Event'),
+    setStatus: (_, status) => statuses.push(status !== null),
+  })
+  reporter.onServicePlanned(makeL2Plan(makeClaim('192.0.2.1'), makeClaim('2001:db8::1')))
+
+  for (const ip of ['192.0.2.1', '2001:db8::1']) {
+    yielded.add(ip)
+    reporter.onYieldChange()
+  }
+  yielded.clear()
+  reporter.onYieldChange()
+
+  assert.deepEqual(statuses, [true, true, false, true])
+})

@@ -23,6 +23,8 @@ export type L2AnnouncementReporterOptions = Readonly<{
   localInterfaces(): ReadonlySet<string>
   /** Returns the local interfaces that can currently answer ARP requests. */
   answeringInterfaces(): readonly string[]
+  /** Returns whether this node leaves an address that it has won to a speaker on the other side of a split. */
+  isYielded?(ip: string): boolean
   event(event: EventWrite): void
   /** Sets the content of the Service's ServiceL2Status; null if this node does not announce it on Layer 2. */
   setStatus(service: string, status: L2StatusContent | null): void
@@ -97,6 +99,11 @@ export class L2AnnouncementReporter {
     }
   }
 
+  /** Updates the statuses after this node has yielded addresses or has taken them back. */
+  onYieldChange(): void {
+    for (const [key, { claims }] of this.#services) this.#options.setStatus(key, this.#buildL2Status(claims))
+  }
+
   /** Emits `nodeAssigned` for a Service that this node announces and that no earlier process on this node announced. */
   onAnnouncementStart(key: string): void {
     const { node, event } = this.#options
@@ -142,7 +149,7 @@ export class L2AnnouncementReporter {
 
   /** Builds the Layer 2 status from the interfaces of the first announced address, as MetalLB does. */
   #buildL2Status(claims: readonly AddressClaim[]): L2StatusContent | null {
-    const first = claims.find((claim) => !this.#hasNoLocalInterface(claim))
+    const first = claims.find((claim) => !this.#hasNoLocalInterface(claim) && !this.#options.isYielded?.(claim.ip))
     if (!first) return null
     return { interfaces: first.interfaces === 'all' ? null : first.interfaces }
   }

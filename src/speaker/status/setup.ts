@@ -145,6 +145,7 @@ function createStatusReporter(
     node: flags['node-name'],
     links,
     excludeInterfaces,
+    answers: responder.answers,
     liveSpeakers: () => view.members(),
     reportsBgp: (service) => view.reportsBgp(service),
     otherSender: (service) => view.findOtherBgpSender(service),
@@ -167,6 +168,7 @@ function createStatusReporter(
   membership?.failback?.onFindings((findings) => reporter.state.setFindings(findings, 'failback'))
   membership?.bootDelay?.onFindings((findings) => reporter.state.setFindings(findings, 'bootDelay'))
   membership?.lastResort.onFindings((findings) => reporter.state.setFindings(findings, 'lastResort'))
+  membership?.split.onFindings((findings) => reporter.state.setFindings(findings, 'split'))
   bgpAnnouncer.onStatsChange(() => reporter.onSessionsChange())
 
   const reportInterfaces = () => {

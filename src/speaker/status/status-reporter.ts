@@ -18,6 +18,7 @@ import {
 import { createInformerSet } from '../../kube/informer-set.ts'
 import { ResourceVersionTracker } from '../../kube/resource-versions.ts'
 import { createStatusWriter, type OwnerReference } from '../../kube/status-writer.ts'
+import type { AnswerTable } from '../../l2/answer-table.ts'
 import { filterExcludedLinks, type InterfaceNamePattern, supportsArp, supportsNdp } from '../../l2/interface-filter.ts'
 import { awaitWithTimeout, type Clock } from '../../lib/clock.ts'
 import type { EventWrite, ObjectSource } from '../../lib/kube-object.ts'
@@ -25,6 +26,7 @@ import type { Log } from '../../lib/log.ts'
 import { ShutdownStack } from '../../lib/shutdown-stack.ts'
 import { getNestedField } from '../../lib/unstructured.ts'
 import { getNames } from '../../model/message-format.ts'
+import { formatIp, parseIp } from '../../net/ip.ts'
 import type { LinkMonitor } from '../../net/links.ts'
 import type { AnnounceDecisionObserver } from '../announce-decision-observer.ts'
 import type { BgpSessionEvent } from '../bgp/bgp-announcer.ts'
@@ -61,6 +63,8 @@ export type SpeakerStatusReporterOptions = Readonly<{
   node: string
   links: LinkMonitor
   excludeInterfaces: readonly InterfaceNamePattern[]
+  /** Says which Layer 2 addresses this node has yielded. */
+  answers?: Pick<AnswerTable, 'isYielded' | 'onYieldChange'>
   /** Returns the nodes with a live speaker, which share the write rate limit. */
   liveSpeakers(): ReadonlySet<string>
   /**
@@ -182,11 +186,16 @@ export class SpeakerStatusReporter {
     this.#l2Announcements = new L2AnnouncementReporter({
       ...interfaces,
       node,
+      isYielded: (text) => {
+        const ip = parseIp(text)
+        return Boolean(ip && options.answers?.isYielded(formatIp(ip)))
+      },
       event: (event) => this.event(event),
       setStatus: (service, content) => this.#l2Statuses.set(service, content),
     })
     this.#bgpAnnouncements = this.#shutdown.add(this.#createBgpAnnouncementReporter())
     options.links.onChange(() => this.#l2Announcements.onInterfacesChange())
+    options.answers?.onYieldChange(() => this.#l2Announcements.onYieldChange())
 
     this.observer = this.#createObserver()
     this.#informers = createStatusInformers(options, this.#versions)
