@@ -12,6 +12,8 @@ import {
 import type { SimSpeakerNode } from '../framework/fake/speaker-node.ts'
 import { readAnnouncedAddress } from './random-faults/client-network.ts'
 
+/** A speaker that misses its peers waits this long for their answers on the clients' link. */
+const ROLL_CALL_WAIT_MS = 50
 const CLIENT_LINK = { name: 'eth1', addresses: [{ address: '10.20.255.1', prefixBits: 16 }] }
 const NO_CARRIER = { name: 'eth0', carrier: false }
 
@@ -93,14 +95,14 @@ test('the last survivor announces at once, although a router answers for its dea
   assert.deepEqual(taken.difference(announced), new Set())
 })
 
-test('the first speaker of a cluster without a gateway announces within 10 ms of its start', async () => {
+test('the first speaker of a cluster without a gateway announces within 10 ms of the end of its roll call', async () => {
   const cluster = new SimSpeakerCluster({ nodes: 3, services: 12 })
   cluster.hasGateway = false
   const node = await cluster.addSpeaker(0)
   const announced = recordAnnouncements(node)
 
   await cluster.runUntilSettled(node.speaker.start())
-  await cluster.advance(10)
+  await cluster.advance(ROLL_CALL_WAIT_MS + 10)
 
   assert.deepEqual(announced, new Set(cluster.ips))
 })
@@ -124,8 +126,9 @@ test('a node whose address is on a tunnel announces only its own addresses when 
   assert.deepEqual(announced, new Set(own))
 })
 
-test('a node without its link to the cluster answers only repeated requests once a peer has taken over', async () => {
+test('without the roll call, a node without its link to the cluster answers only repeated requests once a peer has taken over', async () => {
   const cluster = await startCluster(3, { ...FAST_DETECTOR, links: ['eth0', CLIENT_LINK] })
+  cluster.rollCall.passes = () => false
   const node = cluster.getNode(0)
   const own = cluster.listOwnedAddresses(node)
   for (const peer of cluster.nodes.slice(1)) peer.neighborFastPath.onSend = (_, frame) => node.receive('eth1', frame)
@@ -147,8 +150,9 @@ test('a node without its link to the cluster answers only repeated requests once
   assert.deepEqual([announced, cluster.listOwnedAddresses(node)], [new Set(own), own])
 })
 
-test("all nodes answer a client's first request while the switch of the cluster is off", async () => {
+test("without the roll call, all nodes answer a client's first request while the switch of the cluster is off", async () => {
   const cluster = await startCluster(3, { ...FAST_DETECTOR, links: ['eth0', CLIENT_LINK] })
+  cluster.rollCall.passes = () => false
   for (const node of cluster.nodes) {
     node.neighborFastPath.onSend = (_, frame) => {
       for (const peer of cluster.nodes.filter((other) => other !== node)) peer.receive('eth1', frame)
