@@ -24,8 +24,8 @@ function buildCrd({
   kind = 'L2Advertisement',
   group = 'metallb.io',
   version = 'v1beta1',
-  schema = SCHEMA as object,
-} = {}) {
+  schema = SCHEMA,
+}: Readonly<{ kind?: string; group?: string; version?: string; schema?: object }> = {}) {
   const spec = { group, names: { kind }, versions: [{ name: version, schema: { openAPIV3Schema: schema } }] }
   return { apiVersion: 'apiextensions.k8s.io/v1', kind: 'CustomResourceDefinition', metadata, spec }
 }
