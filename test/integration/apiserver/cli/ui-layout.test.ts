@@ -7,12 +7,11 @@ import assert from 'node:assert/strict'
 import { mkdirSync, readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
-import { after, before, type TestContext, test } from 'node:test'
+import { after, before, mock, type TestContext, test } from 'node:test'
 import { pathToFileURL } from 'node:url'
 import { type Browser, chromium, type Page } from 'playwright-core'
 import { runUiExport } from '../../../../src/cli/export-ui-snapshot.ts'
 import { ENDPOINT_SLICES } from '../../../../src/kube/api-resources.ts'
-import { sleep } from '../../../../src/lib/clock.ts'
 import { buildWebUi } from '../../../../tools/build/build-ui.ts'
 import { createExampleCluster, createPowerCutCluster, createTroubledCluster, LONG_NAME } from './ui-example-cluster.ts'
 
@@ -30,10 +29,13 @@ const FIND_CLIPPED = `[...document.querySelectorAll('main *:not(svg, path)')]
   .map((element) => element.textContent)`
 let browser: Browser
 
-/** Returns the troubled cluster behind an API server that needs 5 s to list the endpoints of a Service. */
+/** Returns the troubled cluster, with a clock by which each explanation takes 2 s once the endpoints are listed. */
 function createSlowCluster() {
   const context = createTroubledCluster()
-  context.cluster.api.intercept({ resource: ENDPOINT_SLICES.plural }, () => sleep(context.clock, 5000))
+  context.cluster.api.intercept({ resource: ENDPOINT_SLICES.plural }, () => {
+    let nowMs = context.clock.monotonicMs()
+    mock.method(context.clock, 'monotonicMs', () => (nowMs += 2000))
+  })
   return context
 }
 
