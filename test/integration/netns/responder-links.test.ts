@@ -3,7 +3,9 @@
 import '../../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
 import { execFileSync, spawn } from 'node:child_process'
-import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { closeSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { open } from 'node:fs/promises'
+import { availableParallelism, tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { test } from 'node:test'
@@ -34,7 +36,28 @@ function showIpv6Addresses(name: string): string {
   return execFileSync('ip', ['-6', 'address', 'show', 'dev', name], { encoding: 'utf8' })
 }
 
-const countDescriptors = () => readdirSync('/proc/self/fd').length
+function countPacketSockets(links: readonly Readonly<{ index: number }>[]): number {
+  const rows = readFileSync('/proc/net/packet', 'utf8').split('\n')
+  const boundIndexes = rows.map((row) => Number(row.split(/\s+/)[4]))
+  return boundIndexes.filter((bound) => links.some(({ index }) => index === bound)).length
+}
+
+/** Calls `work` while every thread of libuv's pool waits for a FIFO, so that no background work can begin. */
+async function callWithBlockedThreadPool<T>(work: () => T): Promise<T> {
+  const directory = mkdtempSync(join(tmpdir(), 'thread-pool-'))
+  deferCleanup(() => rmSync(directory, { recursive: true }))
+  const fifo = join(directory, 'fifo')
+  execFileSync('mkfifo', [fifo])
+
+  const readers = Array.from({ length: Math.max(4, availableParallelism()) }, () => open(fifo, 'r'))
+  try {
+    return work()
+  } finally {
+    const writer = openSync(fifo, 'r+')
+    await Promise.all(readers.map(async (reader) => (await reader).close()))
+    closeSync(writer)
+  }
+}
 
 /** Runs 500 generated commands through `ip -batch` without blocking this thread. */
 async function runForEachLink(line: (i: number) => string): Promise<void> {
@@ -287,12 +310,16 @@ test('the native ARP/NDP responder detaches 100 interfaces without blocking on e
   const fastPath = startNeighborFastPath({ pauseMs: 0 })
   deferCleanup(() => fastPath.close())
   const attached = links.list().filter(({ name }) => name.startsWith('a'))
-  const before = countDescriptors()
   for (const link of attached) fastPath.attach('arp', link)
-  for (const { index } of attached) fastPath.detach({ protocol: 'arp', index })
-  // Closing one packet socket waits about 10 ms for an RCU grace period.
-  assert.ok(countDescriptors() > before + attached.length / 2, 'most sockets are closed after detach has returned')
-  await waitUntil(() => countDescriptors() <= before, 'the last socket to be closed')
+
+  // Closing one packet socket waits about 10 ms for an RCU grace period, so the main thread must not do it.
+  const openAfterDetach = await callWithBlockedThreadPool(() => {
+    for (const { index } of attached) fastPath.detach({ protocol: 'arp', index })
+    return countPacketSockets(attached)
+  })
+
+  assert.equal(openAfterDetach, 100)
+  await waitUntil(() => countPacketSockets(attached) === 0, 'the last socket to be closed')
 })
 
 test("the speaker's network interface list batches the changes of 1,000 interfaces and misses none", async () => {
