@@ -6,7 +6,15 @@ import { buildNodeObject, NAMESPACE } from '../../test/framework/builders/model/
 import type { FakeCommandContext } from '../../test/framework/fake/cli-context.ts'
 import { buildLoadBalancer, buildReport, createDiagnosedCluster } from '../../test/framework/fake/diagnosed-cluster.ts'
 import { buildDataPathReport, buildDataPathStatus } from '../features/data-path-probe/report.ts'
-import { CONFIGURATION_STATES, DEPLOYMENTS, NETWORK_POLICIES, NODES, PODS, SERVICES } from '../kube/api-resources.ts'
+import {
+  CONFIGURATION_STATES,
+  DEPLOYMENTS,
+  NETWORK_POLICIES,
+  NODES,
+  PODS,
+  SERVICE_L2_STATUSES,
+  SERVICES,
+} from '../kube/api-resources.ts'
 import { sleep } from '../lib/clock.ts'
 import { OperationalError } from '../lib/errors.ts'
 import { runDoctor } from './doctor.ts'
@@ -145,4 +153,48 @@ test("the live UI explains a Service with the leader's recent decisions if the u
   const query = { kind: 'service', name: 'default/web' }
   const response = await queryUi(context, (data) => data.explain(query))
   assert.match(JSON.stringify(response.history), /assigned 192\.0\.2\.10/)
+})
+
+test('the live UI blames an API server that has fallen silent within 5 s, for the status and for an explanation', async () => {
+  const context = createDiagnosedCluster()
+  const { cluster, clock } = context
+
+  await queryUi(context, async (data) => {
+    await sleep(clock, 2100)
+    const silence = Promise.withResolvers<undefined>()
+    cluster.api.intercept({}, () => silence.promise)
+    const startMs = clock.monotonicMs()
+
+    const responses = [data.status(), data.explain({ kind: 'service', name: 'default/web' })]
+    await Promise.all(responses.map((response) => assert.rejects(response, /the API server is unreachable/)))
+    assert.ok(clock.monotonicMs() - startMs < 5000)
+
+    silence.resolve(undefined)
+    assert.equal((await data.status()).context, 'test')
+  })
+})
+
+test('the UI says that a new Service gets no address because no controller is the leader', async () => {
+  const context = createDiagnosedCluster()
+  context.cluster.stopLeader()
+  context.cluster.api.put(SERVICES, buildLoadBalancer('default/new', ''))
+
+  const { findings } = await queryUi(context, (data) => data.explain({ kind: 'service', name: 'default/new' }))
+
+  assert.match(findings.map(({ message }) => message).join(), /no controller is the leader\. Read the events/)
+})
+
+test('the UI counts an announcer once while it replaces its status object', async () => {
+  const context = createDiagnosedCluster()
+  const labels = {
+    'metallb.io/service-namespace': 'default',
+    'metallb.io/service-name': 'web',
+    'metallb.io/node': 'node-1',
+  }
+  const metadata = { namespace: NAMESPACE, name: 'l2-new', labels }
+  context.cluster.api.put(SERVICE_L2_STATUSES, { metadata, status: { node: 'node-1' } })
+
+  const { services } = await queryUi(context, (data) => data.status())
+
+  assert.deepEqual(services[0]?.announcers, [{ node: 'node-1', protocol: 'layer2' }])
 })

@@ -62,7 +62,7 @@ const CASES: readonly (readonly [name: string, changes: Partial<VerdictInput>, e
   [
     'a Service that no speaker has reported yet',
     { services: [buildRow('Assigned')] },
-    'No problems found; the only Service is waiting for a speaker.',
+    'No problems found; the only Service is not confirmed yet.',
   ],
   [
     'a rollout that has stopped an announcing speaker',
@@ -71,7 +71,7 @@ const CASES: readonly (readonly [name: string, changes: Partial<VerdictInput>, e
       nodes: [NODE_1, buildNodeRow('node-3', { pod: 'ContainerCreating', maintenance: 'restarting' })],
       services: [WEB, buildRow('Announced', 'node-3')],
     },
-    'No problems found, but a change is in progress; 1 of 2 Services is announced and 1 is waiting for a speaker.',
+    'No problems found, but a change is in progress; 1 of 2 Services is announced and 1 is not confirmed yet.',
   ],
   ['a dead node whose addresses have moved', POWER_CUT, 'node-3 does not answer; all 3 Services are announced.'],
   [
@@ -95,7 +95,7 @@ const CASES: readonly (readonly [name: string, changes: Partial<VerdictInput>, e
       findings: [{ ...ERROR, code: 'nodeLost', concerns: ['Node node-1', 'Node node-3'] }],
       nodes: ['node-1', 'node-3'].map((name) => buildNodeRow(name, { ready: false })),
     },
-    'node-1 and node-3 do not report to Kubernetes; all 3 Services are waiting for a speaker.',
+    'node-1 and node-3 do not report to Kubernetes; all 3 Services are not confirmed yet.',
   ],
   [
     'a node that is drained and switched off',

@@ -121,3 +121,9 @@ test("the UI's topology map labels a node that does not answer the other speaker
   const { nodes } = buildTopology(status, { kind: '', name: '' })
   assert.partialDeepStrictEqual(nodes, [{ title: 'n1', subtitle: 'does not answer', tone: 'bad' }])
 })
+
+test("the UI's topology map counts a Service once if a node announces it with both protocols", () => {
+  const announcers = (['layer2', 'bgp'] as const).map((protocol) => ({ node: 'n1', protocol }))
+  const status = { ...STATUS, services: [buildServiceRow('a/web', '192.0.2.1', announcers)] }
+  assert.equal(buildTopology(status, { kind: '', name: '' }).nodes[0]?.subtitle, 'announces 1 Service')
+})

@@ -46,6 +46,27 @@ test('the speaker reports a problem that its node checks found after 10 s, even 
   }
 })
 
+for (const { cause, delayMs } of [
+  { cause: 'NoResponse', delayMs: 2500 },
+  { cause: 'NeverHeard', delayMs: 10_000 },
+] as const) {
+  test(`NodeCheckRunner reports a missing speaker with the cause ${cause} after ${delayMs} ms`, async () => {
+    const clock = new SimClock()
+    let reported = 0
+    const check = new NodeCheckRunner({
+      clock,
+      runChecks: () => [{ code: 'speakerUnreachable', severity: 'error', message: '', fix: '', cause }],
+      report: ({ length }) => (reported = length),
+    })
+
+    check.trigger()
+    await clock.advance(delayMs - 1)
+    assert.equal(reported, 0)
+    await clock.advance(1)
+    assert.equal(reported, 1)
+  })
+}
+
 test('NodeCheckRunner ignores a rolling restart of speakers and keeps a finding when another speaker becomes unreachable', async () => {
   const { clock, state, check } = createFixture()
   const losePeers = async (nodes: string, forMs: number) => {

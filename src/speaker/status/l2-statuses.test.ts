@@ -103,6 +103,21 @@ test('ServiceL2Status is recreated after an external deletion', async () => {
   statuses.close()
 })
 
+test('ServiceL2Status is replaced after a move without a moment in which the Service has none', async () => {
+  const objects = createL2Objects()
+  objects.put('l2-old', 'default/web', { answer: ALL })
+  const { statuses, flush, begun } = createFixture(objects, { wanted: ['default/web'] })
+  await flush()
+  objects.calls.length = 0
+
+  statuses.recreate('default/web')
+  await flush()
+
+  assert.deepEqual(objects.calls, ['create default/web', 'write default/web', 'delete l2-old'])
+  assert.deepEqual(begun, ['default/web'])
+  statuses.close()
+})
+
 test('ServiceL2Status is updated when the announcing interfaces change', async () => {
   const objects = createL2Objects()
   const { statuses, flush } = createFixture(objects)

@@ -7,10 +7,18 @@ import { after, before, test } from 'node:test'
 import { pathToFileURL } from 'node:url'
 import { type Browser, chromium } from 'playwright-core'
 import { runUiExport } from '../../../../src/cli/export-ui-snapshot.ts'
-import { CONFIGURATION_STATES, IP_ADDRESS_POOLS, NODES, PODS, SERVICES } from '../../../../src/kube/api-resources.ts'
+import {
+  BGP_ADVERTISEMENTS,
+  CONFIGURATION_STATES,
+  IP_ADDRESS_POOLS,
+  L2_ADVERTISEMENTS,
+  NODES,
+  PODS,
+  SERVICES,
+} from '../../../../src/kube/api-resources.ts'
 import { buildWebUi } from '../../../../tools/build/build-ui.ts'
 import { buildNodeObject, buildPoolObject, NAMESPACE } from '../../../framework/builders/model/kube-objects.ts'
-import type { FakeCommandContext } from '../../../framework/fake/cli-context.ts'
+import { FakeCommandContext } from '../../../framework/fake/cli-context.ts'
 import { buildLoadBalancer, createDiagnosedCluster, publishReport } from '../../../framework/fake/diagnosed-cluster.ts'
 
 const DIRECTORY = join(import.meta.dirname, '../../../../build/test/page')
@@ -43,6 +51,22 @@ test('the UI names no announcer in the dry run for a Service without endpoints',
   const text = await readPage(context, '#service/default/late', 'Verified in a dry run')
 
   assert.match(text, /announced only once it has a ready endpoint/)
+})
+
+test('the UI advises creating a pool if there is none', async () => {
+  const context = new FakeCommandContext()
+  context.cluster.setLeader()
+  publishReport(context, { redactedObjects: [] })
+
+  assert.match(await readPage(context, '', 'Select a Service'), /Create an IPAddressPool/)
+})
+
+test('the UI does not blame the name of a pool that nothing advertises', async () => {
+  const context = createDiagnosedCluster()
+  context.cluster.api.delete(L2_ADVERTISEMENTS, { namespace: NAMESPACE, name: 'lan' })
+  context.cluster.api.delete(BGP_ADVERTISEMENTS, { namespace: NAMESPACE, name: 'all' })
+
+  assert.match(await readPage(context, '', 'Select a Service'), /^. Nothing advertises pool lan/m)
 })
 
 test('the UI keeps the advice about a failure that is older than the death of a node', async () => {

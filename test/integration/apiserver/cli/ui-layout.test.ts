@@ -234,7 +234,8 @@ test('the UI finds Services by their state', async (t) => {
   }
 
   assert.equal((await find('pending')).length, 31)
-  assert.deepEqual(await find('not announced'), ['team-0/app-0', 'team-1/app-1'])
+  assert.equal((await find('not announced')).length, 33)
+  assert.deepEqual(await find('not announced team'), ['team-0/app-0', 'team-1/app-1'])
   assert.equal((await find('announced')).length, 20)
   assert.deepEqual(await find('announced', '.bad .name'), ['monitoring/grafana'])
 })
@@ -246,6 +247,34 @@ test('the UI ranks an exact address above a longer one whose Service is listed e
   const addresses = await page.locator('#service-list .number:first-child').allTextContents()
   assert.equal(addresses.length, 11)
   assert.equal(addresses[0], '10.64.1.10')
+})
+
+test('the UI opens the first result of a search with Enter, and offers to explain an unused address', async (t) => {
+  const page = await openPage(t, { services: 7 })
+  await page.getByRole('searchbox').fill('grafana')
+  await page.keyboard.press('Enter')
+  await page.locator('#answer:focus').getByRole('heading', { name: 'Service monitoring/grafana' }).waitFor()
+
+  await page.getByRole('searchbox').fill('10.0.0.13')
+  await page.keyboard.press('Enter')
+  await page.getByRole('heading', { name: 'Address 10.0.0.13' }).waitFor()
+})
+
+test("the UI names its context, finds a Service without its namespace, and links to the Service's pool and node", async (t) => {
+  const page = await openPage(t, { services: 7, hash: '#service/grafana' })
+
+  assert.equal(await page.locator('#context').innerText(), 'test')
+  assert.deepEqual(await page.locator('#answer .links a').allInnerTexts(), ['Pool lan', 'Node node-3'])
+})
+
+test('the UI counts the Services that wait for a full pool, and states their problem once', async (t) => {
+  const page = await openPage(t, { services: 'troubled', hash: '#pool/public' })
+  await page.screenshot({ path: join(DIRECTORY, 'full-pool.png') })
+
+  assert.deepEqual(await page.locator('#pool-list p.bad').allInnerTexts(), ['✕ 31 Services waiting for an address'])
+  const panel = await page.locator('#answer').innerText()
+  assert.equal(panel.split('Pool public is full').length, 2)
+  assert.match(panel, /waiting for an address.*mail\/postfix.*All 33 Services/s)
 })
 
 test("the UI names the holders of a pool's addresses, and unfolds the lists that it shortens", async (t) => {

@@ -267,6 +267,20 @@ test("the UI's panel shows the error of its own request as text instead of an ol
   await page.close()
 })
 
+test("the UI's header says why it gets no update", async () => {
+  const { page } = await openControlledPage('')
+
+  for (const { status, body, expected } of [
+    { status: 503, body: 'the API server is unreachable', expected: 'The API server is unreachable.' },
+    { status: 403, body: 'forbidden', expected: 'Open the new URL' },
+  ]) {
+    await page.route('**/api/v1/status', (route) => route.fulfill({ status, body }))
+    await page.locator('#freshness').getByText(expected).waitFor()
+    assert.match(await page.locator('#summary').innerText(), /^The current state is unknown/)
+  }
+  await page.close()
+})
+
 test("the UI's panel says that a link names an unknown kind or a missing Service", async () => {
   const { page } = await openControlledPage('#foo/web')
   await page.locator('#answer').getByText('The link must name one of these kinds').waitFor()
