@@ -129,9 +129,10 @@ export class AnnouncementIndex {
     const all = new Map<string, ServiceAnnouncer[]>()
     for (const store of this.#statuses) {
       for (const [service, node] of store.listAnnounced()) {
-        const nodes = all.get(service)
-        if (nodes) nodes.push({ node, protocol: store.protocol })
-        else all.set(service, [{ node, protocol: store.protocol }])
+        const announcers = all.getOrInsertComputed(service, () => [])
+        // A node has two objects for a Service while it replaces one.
+        const last = announcers.at(-1)
+        if (last?.node !== node || last.protocol !== store.protocol) announcers.push({ node, protocol: store.protocol })
       }
     }
 

@@ -42,7 +42,7 @@ const ANNOUNCEMENT_INPUTS: readonly DiagnosticInput[] = [
 const ANNOUNCED = 'announced'
 const PARTLY_ANNOUNCED = 'partly announced'
 const NOT_ANNOUNCED = 'not announced'
-const UNCONFIRMED = 'waiting for a speaker'
+const UNCONFIRMED = 'not confirmed yet'
 
 /** The states in which a Service is meant to have no announcer. */
 const INTENDED_STATES = new Map<ServiceState, string>([

@@ -63,7 +63,8 @@ export class NodeCheckRunner {
     const toReport: Finding[] = []
     for (const finding of findings) {
       const sinceMs = this.#sinceMs.get(getFindingKey(finding)) ?? nowMs
-      const confirmedMs = sinceMs + MIN_FINDING_AGE_MS
+      // The memberlist has already confirmed the death of a speaker that it once heard, and its addresses have moved.
+      const confirmedMs = finding.cause === 'NoResponse' ? sinceMs : sinceMs + MIN_FINDING_AGE_MS
       if (confirmedMs <= nowMs) {
         toReport.push(finding)
       } else {

@@ -76,8 +76,8 @@ export class ServiceStatusReconciler<Answer> {
   readonly #desired = new Map<string, Answer>()
   /** Known status objects by Service key. */
   readonly #known = new Map<string, readonly ServiceStatusObject<Answer>[]>()
-  /** Services whose existing object must be replaced by a new one. */
-  readonly #toRecreate = new Set<string>()
+  /** The names of the objects that must be replaced by new ones. */
+  readonly #outdated = new Set<string>()
   readonly #queue: WorkQueue
   /** Services for which the objects of other nodes still have to be listed, with the earliest monotonic time for it. */
   readonly #pendingLookups = new Map<string, number>()
@@ -133,7 +133,6 @@ export class ServiceStatusReconciler<Answer> {
     if (content === null) {
       // Most Services on most nodes have neither a desired status nor an object, so there is nothing to do.
       const wasDesired = this.#desired.delete(service)
-      this.#toRecreate.delete(service)
       if (!wasDesired && !this.#known.has(service)) return
 
       // The objects of other nodes are not watched, so what is known about them would become stale.
@@ -153,12 +152,12 @@ export class ServiceStatusReconciler<Answer> {
 
   /**
    * Replaces the object that this node may have for a Service, as if the announcement had just begun. Such an object is
-   * left from before another node announced the Service.
+   * left from before another node announced the Service. It is deleted last, so that readers always find an announcer.
    */
   recreate(service: string): void {
     if (!this.#desired.has(service)) return
 
-    this.#toRecreate.add(service)
+    for (const { name } of this.#known.get(service) ?? []) this.#outdated.add(name)
     if (this.#isStarted) this.#queue.add(service)
   }
 
@@ -282,9 +281,11 @@ export class ServiceStatusReconciler<Answer> {
   #getNextAction(service: string): ServiceStatusAction<Answer> | undefined {
     const { statusKind, node } = this.#options
     const known = this.#known.get(service) ?? []
-    const mustDeleteFirst = this.#toRecreate.has(service) && this.has(service)
-    const content = mustDeleteFirst ? null : this.#desired.get(service)
-    return diffServiceStatus(content ?? null, { statusKind, node, known })[0]
+    const current = known.filter(({ name }) => !this.#outdated.has(name))
+    const [action] = diffServiceStatus(this.#desired.get(service) ?? null, { statusKind, node, known: current })
+
+    const outdated = known.find(({ name }) => this.#outdated.has(name))
+    return action ?? (outdated && { type: 'delete', name: outdated.name })
   }
 
   async #applyAction(service: string, action: ServiceStatusAction<Answer>): Promise<void> {
@@ -292,8 +293,6 @@ export class ServiceStatusReconciler<Answer> {
 
     switch (action.type) {
       case 'create': {
-        // The watch may report the new object before the response does, and it must not be deleted then.
-        this.#toRecreate.delete(service)
         const name = await api.create(service)
         this.#upsert(service, { name, node, status: null })
         this.#options.onBegin(service)
@@ -365,6 +364,8 @@ export class ServiceStatusReconciler<Answer> {
   }
 
   #forget(service: string, deletedName: string): void {
+    this.#outdated.delete(deletedName)
+
     const remaining = (this.#known.get(service) ?? []).filter(({ name }) => name !== deletedName)
     if (remaining.length > 0) this.#known.set(service, remaining)
     else this.#known.delete(service)

@@ -20,6 +20,7 @@ import { ResourceVersionTracker } from '../../kube/resource-versions.ts'
 import { createStatusWriter, type OwnerReference } from '../../kube/status-writer.ts'
 import type { AnswerTable } from '../../l2/answer-table.ts'
 import { filterExcludedLinks, type InterfaceNamePattern, supportsArp, supportsNdp } from '../../l2/interface-filter.ts'
+import { runInBackground } from '../../lib/background-task.ts'
 import { awaitWithTimeout, type Clock } from '../../lib/clock.ts'
 import type { EventWrite, ObjectSource } from '../../lib/kube-object.ts'
 import type { Log } from '../../lib/log.ts'
@@ -276,6 +277,11 @@ export class SpeakerStatusReporter {
   onSessionsChange(): void {
     this.#sessionStates.requestSync()
     this.#bfdEvents.update(buildSessionStates(this.#options.peers).values())
+  }
+
+  /** Catches up after a link outage, during which other nodes have deleted this node's ServiceL2Status objects. */
+  refresh(): void {
+    runInBackground('catching up with the status objects', this.#informers.refresh())
   }
 
   /** Stops all status writes and watches. */
