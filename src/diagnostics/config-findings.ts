@@ -32,7 +32,10 @@ export function configProblemsToFindings(problems: Iterable<Problem>, context: L
       concerns,
     }
 
-    if (code === 'unadvertisedPool') return { ...finding, causedBy: listAdvertisementCauses(object.name, context) }
+    if (code === 'unadvertisedPool') {
+      // The message names the pool, and no field of the pool is at fault.
+      return { ...finding, message: problem.message, causedBy: listAdvertisementCauses(object.name, context) }
+    }
     if (code === 'ineffectiveRestriction') return { ...finding, pools: listAdvertisedPools(object, context) }
     return finding
   })

@@ -20,9 +20,12 @@ import { formatTime } from '../lib/time-format.ts'
 import { formatList } from '../model/message-format.ts'
 import { createElement, createFold, createMutedParagraph, type DomChild } from './dom.ts'
 import { renderProblemList } from './problem-list.ts'
+import { buildSelectionHref } from './selection.ts'
+import { listServiceNodes } from './service-labels.ts'
 import { renderServiceList } from './service-list.ts'
 
 const MARKS = { good: '✓', bad: '✕', plain: '·' } as const
+const MAX_LINKS_PER_KIND = 6
 
 /**
  * Renders an `explain` response in the detail panel: the result, related findings, suggested fix, reasoning and
@@ -47,6 +50,7 @@ export function renderExplanationPanel(
 
   return [
     createElement('p', { class: 'verdict' }, endSentence(capitalize(headline)), announcerText),
+    isServiceSelected ? renderNeighborLinks(rows) : '',
     showsSince ? createMutedParagraph(`Since ${formatTime(since)}`) : '',
     ...renderProblemList(findings, codeDocs, { remediation, isServiceSelected }),
     ...steps.filter(({ isLimit }) => !isLimit).flatMap(renderStep),
@@ -56,6 +60,19 @@ export function renderExplanationPanel(
     ...renderLimits(limits),
     ...(historyFacts.length > 0 ? renderStep({ title: 'History', facts: historyFacts }) : []),
   ]
+}
+
+/** Links to the pools and the nodes of a Service. */
+function renderNeighborLinks([row]: readonly ServiceStatusRow[]): DomChild {
+  if (!row) return ''
+
+  const pools = row.pool === null ? (row.awaitedPools ?? []) : [row.pool]
+  const links = Object.entries({ pool: pools, node: listServiceNodes(row) }).flatMap(([kind, names]) =>
+    names
+      .slice(0, MAX_LINKS_PER_KIND)
+      .map((name) => createElement('a', { href: buildSelectionHref(kind, name) }, `${capitalize(kind)} ${name}`)),
+  )
+  return createElement('p', { class: 'links' }, ...links)
 }
 
 function renderLimits(limits: readonly string[]): readonly DomChild[] {
@@ -101,7 +118,11 @@ export function pickClusterPanelData(status: UiStatusResponse) {
     codeDocs,
   } = status
 
-  const notes = formatServiceNotes(status.services)
+  const notes = [...formatServiceNotes(status.services)]
+  // Without a leader, the pool of the Helm value `addresses` may still be to come.
+  const needsPool = status.pools.length === 0 && configured && status.isLeader && !status.unreadable?.Configuration
+  if (needsPool) notes.push('There is no pool, so no Service gets an address. Create an IPAddressPool.')
+
   const steps = listSummarySteps(status)
   return { findings, unchecked, notChecked, limits, staleConfig, configured, leader, version, codeDocs, notes, steps }
 }

@@ -6,11 +6,17 @@
 
 import { computeExitStatus } from '../diagnostics/exit-status.ts'
 import { EXPLAINED_KINDS, type ExplainResponse } from '../diagnostics/explain-response.ts'
-import type { AnnouncerChangesResponse, StatusResponse, UiStatusResponse } from '../diagnostics/status-response.ts'
+import type {
+  AnnouncerChangesResponse,
+  ServiceStatusRow,
+  StatusResponse,
+  UiStatusResponse,
+} from '../diagnostics/status-response.ts'
 import { formatVerdict } from '../diagnostics/verdict.ts'
 import type { AnnouncerChangeRow } from '../findings/node-assigned-event.ts'
-import { capitalize } from '../lib/sentences.ts'
+import { capitalize, endSentence } from '../lib/sentences.ts'
 import { formatTime } from '../lib/time-format.ts'
+import { formatIp, parseIp } from '../net/ip.ts'
 import { pickClusterPanelData, renderClusterPanel, renderExplanationPanel } from './detail-panel.ts'
 import {
   createElement,
@@ -24,7 +30,7 @@ import { listRecentMoves, renderMoveList, renderRecentMoves } from './move-list.
 import { listPoolAddresses } from './pool-addresses.ts'
 import { renderPoolList } from './pool-list.ts'
 import { renderProblemList } from './problem-list.ts'
-import { parseSelection, type UiSelection } from './selection.ts'
+import { buildSelectionHref, parseSelection, type UiSelection } from './selection.ts'
 import { filterServices, formatCount } from './service-labels.ts'
 import { renderServiceList } from './service-list.ts'
 import {
@@ -68,7 +74,12 @@ let explanationRequests = 0
 let lastDetailsPollMs = Number.NEGATIVE_INFINITY
 
 function getCurrentSelection(): UiSelection {
-  return parseSelection(location.hash)
+  const { kind, name } = parseSelection(location.hash)
+
+  // A link may omit the namespace of a Service if that is unambiguous.
+  const [match, other] =
+    kind === 'service' ? (status?.services.filter((row) => row.service.endsWith(`/${name}`)) ?? []) : []
+  return { kind, name: match && !other ? match.service : name }
 }
 
 /** Brings all parts of the page up to date. Each part is redrawn only if the data that it shows has changed. */
@@ -84,9 +95,8 @@ function draw(): void {
   const recentMoves = listRecentMoves(moves ?? [], currentStatus.at)
   redrawIfChanged(requireElementById('recent-moves'), recentMoves, () => renderRecentMoves(recentMoves))
 
-  redrawIfChanged(requireElementById('found'), [query, rows.length], () => [
-    query === '' ? '' : `${formatCount(rows.length, 'Service')} found`,
-  ])
+  requireElementById('context').textContent = currentStatus.context
+  redrawIfChanged(requireElementById('found'), [query, rows.length], () => renderSearchSummary(query, rows))
   redrawIfChanged(requireElementById('service-list'), rows, () => renderServiceList(rows))
 
   const map = buildTopology(currentStatus, selection)
@@ -105,6 +115,17 @@ function draw(): void {
   for (const link of document.querySelectorAll('a[aria-current]')) link.removeAttribute('aria-current')
   const selectedLinks = selection.kind === '' ? [] : document.querySelectorAll(`a[href="${CSS.escape(location.hash)}"]`)
   for (const link of selectedLinks) link.setAttribute('aria-current', 'true')
+}
+
+/** Counts the results of a search. An address that no Service has gets a link to its explanation. */
+function renderSearchSummary(query: string, rows: readonly ServiceStatusRow[]): readonly DomChild[] {
+  if (query === '') return []
+
+  const summary = `${formatCount(rows.length, 'Service')} found`
+  const ip = parseIp(query.trim())
+  const address = ip && formatIp(ip)
+  if (!address || rows[0]?.addresses.includes(address)) return [summary]
+  return [`${summary}. `, createElement('a', { href: buildSelectionHref('address', address) }, `Explain ${address}`)]
 }
 
 /** Draws the explanation of the selected object, or the overview of the cluster if nothing is selected. */
@@ -159,9 +180,11 @@ async function fetchApi<T>(endpoint: string): Promise<T | string> {
   try {
     // The URL is relative, because the CLI serves the page below a secret path.
     const response = await fetch(`api/v1/${endpoint}`, { signal: AbortSignal.timeout(REQUEST_TIMEOUT_MS) })
-    return response.ok ? await response.json() : `The request failed: ${await response.text()}`
-  } catch {
-    return 'The command kubectl metallb ui does not answer.'
+    if (response.status === 403) return 'The command was restarted. Open the new URL that it has printed.'
+    return response.ok ? await response.json() : endSentence(capitalize((await response.text()).trim()))
+  } catch (error) {
+    if (error instanceof DOMException && error.name === 'TimeoutError') return 'Reading the cluster takes too long.'
+    return 'The command does not answer. Look for an error in your terminal, or run kubectl metallb ui again.'
   }
 }
 
@@ -185,7 +208,7 @@ async function refreshStatus(): Promise<void> {
 
   if (typeof latest === 'string') {
     const since = status ? ` since ${formatTime(status.at)}` : ''
-    freshness.textContent = `✕ No update${since}. Look for an error in your terminal, or run kubectl metallb ui again.`
+    freshness.textContent = `✕ No update${since}. ${latest}`
     draw()
     return
   }
@@ -317,6 +340,14 @@ function renderColumn(title: string, vertices: readonly TopologyVertex[]): Eleme
 }
 
 search.addEventListener('input', draw)
+search.addEventListener('keydown', ({ key }) => {
+  // Enter opens the first result, and spares the keyboard the way through all others.
+  const first = key === 'Enter' ? document.querySelector('#services a') : null
+  if (!(first instanceof HTMLAnchorElement)) return
+
+  first.click()
+  requireElementById('answer').focus()
+})
 window.addEventListener('hashchange', () => void showSelection())
 document.addEventListener('keydown', ({ key, target }) => {
   // In the search field, Escape clears the text.

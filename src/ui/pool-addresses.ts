@@ -22,7 +22,7 @@ export type UsedAddress = Readonly<{
   href: string
 }>
 
-export type PoolAddresses = Readonly<{ pool: PoolStatusRow; used: readonly UsedAddress[] }>
+export type PoolAddresses = Readonly<{ pool: PoolStatusRow; used: readonly UsedAddress[]; waitingCount: number }>
 
 /**
  * Returns each pool with its addresses that are in use, reserved or retained: faulty ones first, then in numeric order.
@@ -65,11 +65,15 @@ export function listPoolAddresses({
     ...inNumericOrder.filter(({ used }) => !used.isFaulty),
   ]
 
+  const awaited = services.flatMap(({ awaitedPools = [] }) => awaitedPools)
+  const waitingByPool = Map.groupBy(awaited, (name) => name)
+
   return pools.map((pool) => {
     const ranges = pool.addresses.flatMap((text) => parseAddressBlock(text) ?? [])
     const isInPool = ({ family, bits }: Ip) =>
       ranges.some((range) => range.family === family && bits >= range.first && bits <= range.last)
-    return { pool, used: sorted.flatMap(({ ip, used }) => (isInPool(ip) ? used : [])) }
+    const waitingCount = waitingByPool.get(pool.name)?.length ?? 0
+    return { pool, waitingCount, used: sorted.flatMap(({ ip, used }) => (isInPool(ip) ? used : [])) }
   })
 }
 

@@ -5,6 +5,7 @@ import { capitalize } from '../lib/sentences.ts'
 import { createElement, createFold, createMutedParagraph, type DomChild } from './dom.ts'
 import type { PoolAddresses, UsedAddress } from './pool-addresses.ts'
 import { buildSelectionHref } from './selection.ts'
+import { formatCount } from './service-labels.ts'
 
 /** Further addresses of a pool are folded. */
 const MAX_VISIBLE_ADDRESSES = 24
@@ -15,7 +16,7 @@ export function renderPoolList(pools: readonly PoolAddresses[]): readonly DomChi
   return pools.map(renderPool)
 }
 
-function renderPool({ pool, used }: PoolAddresses): DomChild {
+function renderPool({ pool, used, waitingCount }: PoolAddresses): DomChild {
   const notes = [
     formatNextFreeAddresses(pool),
     pool.autoAssign ? '' : 'a Service gets an address from this pool only by requesting the pool or the address',
@@ -32,6 +33,9 @@ function renderPool({ pool, used }: PoolAddresses): DomChild {
     createElement('span', { class: 'number faint' }, pool.addresses.join(', ')),
     renderUsageBar(pool.ipv4, 'IPv4'),
     renderUsageBar(pool.ipv6, 'IPv6'),
+    waitingCount > 0
+      ? createElement('p', { class: 'bad' }, `✕ ${formatCount(waitingCount, 'Service')} waiting for an address`)
+      : '',
     renderAddresses(used.slice(0, MAX_VISIBLE_ADDRESSES)),
     folded.length > 0 ? createFold(`${folded.length} more`, [renderAddresses(folded)], pool.name) : '',
     createMutedParagraph(sentences.join(' ')),

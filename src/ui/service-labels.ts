@@ -19,7 +19,7 @@ export const SERVICE_STATE_LABELS: Readonly<
   ScaledToZero: { label: 'scaled to 0', mark: '○', tone: 'quiet' },
   AdvertisedExternally: { label: 'advertised by another program', mark: '○', tone: 'quiet' },
   RequestRejected: { label: 'requested change rejected', mark: '!', tone: 'warn' },
-  Assigned: { label: 'waiting for a speaker', mark: '○', tone: 'quiet' },
+  Assigned: { label: 'not confirmed yet', mark: '○', tone: 'quiet' },
   Announced: { label: 'announced', mark: '●', tone: 'fine' },
 }
 
@@ -59,25 +59,33 @@ export function listServiceNodes({ announcers, balancingTargets = [] }: ServiceS
   return [...new Set([...announcingNodes, ...balancingTargets])].toSorted()
 }
 
-/** Returns the Services that match every whitespace-separated search term. Those with that exact address come first. */
+/**
+ * Returns the Services that match every whitespace-separated search term. Those with that exact name or address come
+ * first.
+ */
 export function filterServices(services: readonly ServiceStatusRow[], search: string): readonly ServiceStatusRow[] {
   const terms = search.toLowerCase().split(/\s+/).filter(Boolean)
   if (terms.length === 0) return services
 
-  // The term "announced" is also a part of its opposite.
-  const wantsAnnounced = terms.includes('announced') && !terms.includes('not')
+  // The term "announced" is also a part of its opposite, so it is not searched for as text.
+  const asksAnnounced = terms.includes('announced')
+  const textTerms = asksAnnounced ? terms.filter((term) => term !== 'announced' && term !== 'not') : terms
+
   const matches = services.filter((row) => {
-    const { service, addresses, pool, code, state, announcers } = row
-    if (wantsAnnounced && state === 'NotAnnounced') return false
+    const { service, addresses, pool, awaitedPools = [], code, state, announcers } = row
+    const isAnnounced = state !== 'NotAnnounced' && Boolean(announcers?.length)
+    if (asksAnnounced && isAnnounced === terms.includes('not')) return false
 
     const labels = [state, code, formatCodeTitle(code ?? ''), getServiceStateLabel(row).label]
-    if (wantsAnnounced && announcers?.length) labels.push('announced')
-    const text = [service, ...addresses, pool, ...labels, ...listServiceNodes(row)].join(' ').toLowerCase()
-    return terms.every((term) => text.includes(term))
+    const text = [service, ...addresses, pool, ...awaitedPools, ...labels, ...listServiceNodes(row)]
+      .join(' ')
+      .toLowerCase()
+    return textTerms.every((term) => text.includes(term))
   })
 
-  const rank = ({ addresses }: ServiceStatusRow) => (addresses.some((address) => terms.includes(address)) ? 0 : 1)
-  return matches.toSorted((a, b) => rank(a) - rank(b))
+  const isExact = ({ service, addresses }: ServiceStatusRow) =>
+    terms.some((term) => term === service || service.endsWith(`/${term}`) || addresses.includes(term))
+  return [...matches.filter(isExact), ...matches.filter((row) => !isExact(row))]
 }
 
 /** Formats a number with a singular or plural noun, such as `1 Service` or `2,000 Services`. */

@@ -94,7 +94,9 @@ export function explainPool(pool: Pool, { view, status }: ExplainContext): Expla
 
   const { services } = status
   const assigned = services.filter((row) => row.pool === pool.name)
-  const waiting = services.filter((row) => isWaitingForPool(row, pool, view))
+  const waiting = services.flatMap((row) => (listAwaitedPools(row, [pool], view).length > 0 ? row.service : []))
+  // The findings say why they wait.
+  const waitingFacts = waiting.length > 0 ? [buildFact('problem', 'waiting for an address', formatList(waiting))] : []
   const foreign = buildForeignServiceFacts(view, (address) => {
     const ip = parseIp(address)
     return ip !== undefined && model?.poolIndex.find(ip) === pool
@@ -114,13 +116,13 @@ export function explainPool(pool: Pool, { view, status }: ExplainContext): Expla
     concerns: [
       `IPAddressPool ${pool.name}`,
       ...adsWithoutNodes.map(({ kind, name }) => `${kind} ${name}` as const),
-      ...waiting.map(({ service }) => `Service ${service}` as const),
+      ...waiting.map((service) => `Service ${service}` as const),
     ],
     network: { pool: pool.name },
     steps: [
       { title: 'Announced', facts: describeAdvertisements(pool, ads, view) },
       ...DIAGNOSTICS_FEATURES.flatMap((feature) => feature.explainPool?.(pool, status, ads) ?? []),
-      { title: 'Services', facts: buildServiceFacts([...waiting, ...assigned], foreign) },
+      { title: 'Services', facts: [...waitingFacts, ...buildServiceFacts(assigned, foreign)] },
       ...(inUse.length === 0 ? [] : [{ title: 'Used by others', facts: describeInUse(inUse) }]),
     ],
   }
@@ -339,28 +341,29 @@ function buildForeignServiceFacts(
   })
 }
 
-/** Returns whether a pending Service requests this pool or one of its addresses, or could get an address from it. */
-function isWaitingForPool(
+/** Returns those of `pools` that a pending Service requests, by name or by an address, or could get an address from. */
+export function listAwaitedPools(
   { service: key, state, code }: ServiceStatusRow,
-  pool: Pool,
+  pools: readonly Pool[],
   view: ExplainContext['view'],
-): boolean {
+): readonly Pool[] {
   const service = state === 'Pending' ? view.services.get(key)?.service : undefined
   const { model } = view.configuration
-  if (!service || !model) return false
+  if (!service || !model) return []
 
   const findPool = model.poolIndex.find.bind(model.poolIndex)
   const { pool: requestedPool, requested } = parseAllocationRequest(service, { findPool })
-  if (requestedPool === pool.name) return true
-  if (!requested.ok) return false
-  if (requested.ips.length > 0) return requested.ips.some((ip) => findPool(ip) === pool)
 
-  const requestsAnotherPool = requestedPool !== ''
-  if (requestsAnotherPool) return false
+  return pools.filter((pool) => {
+    if (requestedPool === pool.name) return true
+    if (!requested.ok) return false
+    if (requested.ips.length > 0) return requested.ips.some((ip) => findPool(ip) === pool)
 
-  // The Service requests neither a pool nor an address. If it is pending because `autoAssign` is off, it waits for each
-  // pool that has `autoAssign: false`.
-  if (code === 'autoAssignOff') return !pool.autoAssign
+    const requestsAnotherPool = requestedPool !== ''
+    if (requestsAnotherPool) return false
 
-  return isAutoAssignable(pool, service)
+    // The Service requests neither a pool nor an address. If it is pending because `autoAssign` is off, it waits for
+    // each pool that has `autoAssign: false`.
+    return code === 'autoAssignOff' ? !pool.autoAssign : isAutoAssignable(pool, service)
+  })
 }

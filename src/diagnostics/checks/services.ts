@@ -32,6 +32,9 @@ import {
  */
 const ALLOCATION_GRACE_MS = 30_000
 
+const NO_LEADER_MESSAGE =
+  'No address can be assigned while no controller is the leader. Read the events and the logs of the controller Pods.'
+
 const NO_SERVICES = { notApplicable: 'this load balancer handles no Service' }
 
 export const SERVICE_CHECKS: readonly DoctorCheck[] = [
@@ -131,12 +134,13 @@ function checkAllocation(snapshot: ClusterSnapshot): CheckOutcome {
   const isNew = ({ code, since }: ServiceStatusRow) =>
     code === null && snapshot.nowMs - Date.parse(since ?? '') < ALLOCATION_GRACE_MS
   const waiting = services.filter((row) => isUnsatisfied(row) && row.code !== OTHER_LOAD_BALANCER_REASON)
+  const lacksLeader = snapshot.overview.unreadable?.Leader !== undefined
 
-  const findings = waiting.map((row) =>
-    isNew(row)
-      ? buildTransitionNote('A new Service has no address yet.', [`Service ${row.service}`])
-      : buildServiceFinding(row),
-  )
+  const findings = waiting.map((row) => {
+    if (row.code === null && lacksLeader) return buildServiceFinding({ ...row, message: NO_LEADER_MESSAGE })
+    if (isNew(row)) return buildTransitionNote('A new Service has no address yet.', [`Service ${row.service}`])
+    return buildServiceFinding(row)
+  })
 
   const summary = `${satisfied} of ${formatPluralizedCount(services.length, 'Service')} allocated as requested`
   return { findings, summary }
