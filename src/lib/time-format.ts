@@ -26,6 +26,20 @@ export function formatApproximateDuration(ms: number): string {
   return `${Math.floor(seconds / DAY_S)} d`
 }
 
+/** Formats a measured duration, rounded down: `3 ms`, `4.78 s`, `5 min 12 s`, `3 h` or `4 d 3 h`. */
+export function formatPreciseDuration(ms: number): string {
+  if (ms < SECOND_MS) return `${Math.max(0, Math.floor(ms))} ms`
+
+  const seconds = Math.floor(ms / SECOND_MS)
+  if (seconds < MINUTE_S) return `${(Math.floor(ms / 10) / 100).toFixed(2)} s`
+
+  const join = (whole: number, unit: string, rest: number, restUnit: string) =>
+    `${Math.floor(whole)} ${unit}${rest < 1 ? '' : ` ${Math.floor(rest)} ${restUnit}`}`
+  if (seconds < HOUR_S) return join(seconds / MINUTE_S, 'min', seconds % MINUTE_S, 's')
+  if (seconds < DAY_S) return join(seconds / HOUR_S, 'h', (seconds % HOUR_S) / MINUTE_S, 'min')
+  return join(seconds / DAY_S, 'd', (seconds % DAY_S) / HOUR_S, 'h')
+}
+
 /** Formats the time from an RFC 3339 timestamp, or from milliseconds since the epoch, to `nowMs`, such as `5 min`. */
 export function formatApproximateAge(time: string | number, nowMs: number): string {
   return formatApproximateDuration(nowMs - new Date(time).getTime())

@@ -225,17 +225,17 @@ async function readListing(cluster: Cluster, clock: Clock, query: Query, { outpu
 /** Reads the status. A query for the Services of one namespace reads no others, unless its rows depend on them. */
 async function readStatus(cluster: Cluster, clock: Clock, query: Query, buildRows: RowBuilder): Promise<StatusReading> {
   if (query.kind === 'pool') {
-    const reading = await readCluster(cluster, clock, { skipped: UNRELATED_TO_POOLS })
+    const reading = await readCluster(cluster, clock, { skipped: UNRELATED_TO_POOLS, skipsHistory: true })
     return { ...reading, status: buildOverview(reading.sources) }
   }
 
   if (query.kind === 'service' && query.namespace !== '') {
-    const reading = await readCluster(cluster, clock, { selection: query })
+    const reading = await readCluster(cluster, clock, { selection: query, skipsHistory: true })
     const status = await buildRows(reading)
     if (!(await dependsOnOtherServices(status.services, reading, buildRows))) return { ...reading, status }
   }
 
-  const reading = await readCluster(cluster, clock)
+  const reading = await readCluster(cluster, clock, { skipsHistory: true })
   return { ...reading, status: await buildRows(reading) }
 }
 

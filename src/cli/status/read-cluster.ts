@@ -20,6 +20,7 @@ import type { Endpoint } from '../../model/service/endpoint-slice.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { describeError } from '../cluster/describe-error.ts'
 import { getClusterTimeMs } from '../cluster/installation.ts'
+import { readHistory } from '../history/read-history.ts'
 import type { NamespacedName } from '../object-arguments.ts'
 import { buildClusterView } from './build-cluster-view.ts'
 import { collectCliFacts, listNetworkPolicies, mayHavePluginPolicies } from './collect-cli-facts.ts'
@@ -48,7 +49,8 @@ export type ClusterReading = Readonly<{
  * nor a warning.
  *
  * With `selection`, no other Service is read. Only the status rows of the selected Services are then valid.
- * Likewise, only the rows that do not depend on the `skipped` resources are valid.
+ * Likewise, only the rows that do not depend on the `skipped` resources are valid. A command that shows neither
+ * findings nor incidents sets `skipsHistory`, because the history can be large.
  */
 export type ReadOptions = Readonly<{
   fresh?: FreshReportRequest
@@ -56,6 +58,7 @@ export type ReadOptions = Readonly<{
   reportsMissingCrds?: boolean
   selection?: ServiceSelection
   skipped?: readonly ApiResource[]
+  skipsHistory?: boolean
 }>
 
 /** The finding that no controller holds the Lease. */
@@ -98,13 +101,14 @@ export async function readCluster(cluster: Cluster, clock: Clock, options: ReadO
     () => [],
   )
 
-  const [objects, reported, endpoints = null] = await Promise.all([
+  const [objects, reported, history, endpoints = null] = await Promise.all([
     listClusterObjects(
       cluster,
       { namespace, toleratesMissingCrds: callerShowsMissingCrds, selection, skipped, otherServiceKeys },
       failures,
     ),
     controllerRead,
+    options.skipsHistory ? null : readHistory(cluster),
     options.service && failures.tolerate('EndpointSlice', fetchServiceEndpoints(api, options.service)),
   ])
   const controller = options.service && endpoints ? dropOutdatedPods(reported, options.service, endpoints) : reported
@@ -136,7 +140,7 @@ export async function readCluster(cluster: Cluster, clock: Clock, options: ReadO
   const hasUnreadableInputs = Object.keys(failures.reasons).length > 0
   const sources = {
     view: { ...view, ...(hasUnreadableInputs && { unreadable: failures.reasons }) },
-    cluster: facts,
+    cluster: { ...facts, ...(history && { history }) },
     l2Statuses: objects.l2Statuses,
     listNetworkPolicies: (tenant: string) => listNetworkPolicies(cluster, tenant),
     mayHavePluginPolicies: () => mayHavePluginPolicies(cluster),
