@@ -33,6 +33,7 @@ for (const [line, command] of [
   ['explain -o json svc/default/store -n default', 'explain service shop/store -o json'],
   ['explain service db', 'explain service shop/db'],
   ['get service store -o wide', 'get service shop/store -o wide'],
+  ['history svc store --since 7d', 'history service shop/store --since 7d'],
   ['logs store --since 5m', 'logs shop/store --since 5m'],
   ['doctor --probe=store', 'doctor --probe=shop/store'],
   ['failover-test store --dry-run=client', 'failover-test shop/store --dry-run=client'],

@@ -7,6 +7,7 @@ import { BGP_CHECKS } from './checks/bgp.ts'
 import type { DoctorCheck } from './checks/check.ts'
 import { CONFIGURATION_CHECKS } from './checks/configuration.ts'
 import { listControllerChecks } from './checks/controller-findings.ts'
+import { NODE_LOSSES_CHECK } from './checks/history.ts'
 import { INSTALLATION_CHECKS } from './checks/installation.ts'
 import { createNftablesAgentCheck, NODE_CHECKS } from './checks/nodes.ts'
 import { CONTROLLER_PODS_CHECK, SPEAKER_PODS_CHECK } from './checks/pods.ts'
@@ -34,6 +35,7 @@ export function listDoctorChecks(features: readonly FeatureChecks[]): readonly D
     SPEAKER_PODS_CHECK,
     ...SPEAKER_CHECKS,
     ...NODE_CHECKS,
+    NODE_LOSSES_CHECK,
     ...listControllerChecks('nodes'),
     ...listAt('nodes'),
     createNftablesAgentCheck(features.flatMap(({ nftablesCodes = [] }) => nftablesCodes)),

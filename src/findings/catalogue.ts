@@ -60,6 +60,7 @@ const ENTRIES = {
 
   // Nodes, Pods and BGP sessions.
   nodeLost: { severity: 'error' },
+  nodeFlapping: { severity: 'warning' },
   duplicateNodeAddress: { severity: 'warning' },
   nodeDrained: { severity: 'note', causedOnSameObjectBy: ['undrainForgotten'] },
   speakerMissing: { causedBy: ['speakersForbidden'] },

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Puts incidents into words. The web UI uses this file, and so does not bundle the schema's library. */
-import { formatPluralizedCount } from '../lib/plural.ts'
+import { formatPluralizedCount, pluralize } from '../lib/plural.ts'
 import { formatPreciseDuration, formatTime } from '../lib/time-format.ts'
 import type { AffectedService, Incident, IncidentHistory } from './incident-history.ts'
 
@@ -104,4 +104,11 @@ export function describeDropped({ dropped }: Pick<IncidentHistory, 'dropped'>, f
     count ? `${formatPluralizedCount(count, noun)} ${fate}` : [],
   )
   return `The history is incomplete until ${formatTime(until)}: ${clauses.join(', ')}.`
+}
+
+/** Says in a clause how much of the stored history could not be parsed. Returns null if all of it could. */
+export function describeDamage({ damagedLines }: Readonly<{ damagedLines: number }>): string | null {
+  if (damagedLines === 0) return null
+  const verb = pluralize(damagedLines, 'is', 'are')
+  return `${formatPluralizedCount(damagedLines, 'line')} of the stored history ${verb} damaged and left out`
 }

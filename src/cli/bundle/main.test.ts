@@ -13,6 +13,7 @@ import {
   createDiagnosedCluster,
   publishReport,
 } from '../../../test/framework/fake/diagnosed-cluster.ts'
+import { buildHistory, buildHistoryConfigMap, buildIncident } from '../../../test/framework/fake/incidents.ts'
 import { readBundle } from '../../../test/framework/support-bundle.ts'
 import {
   ADDRESS_RESERVATIONS,
@@ -92,6 +93,8 @@ function createClusterWithCanaries(): FakeCommandContext {
     spec: { myASN: 1, peerASN: 2, peerAddress: '10.0.0.2', password: 'CANARY-inline' },
   })
   api.put(SECRETS, { metadata: own('tor'), stringData: { password: 'CANARY-secret' } })
+  const laterIncident = { ...buildIncident(), laterField: 'CANARY-history' }
+  api.put(CONFIG_MAPS, buildHistoryConfigMap(buildHistory([laterIncident])))
   api.put(CONFIG_MAPS, { metadata: own('bgpextras'), data: { extras: 'neighbor 10.0.0.1 password CANARY-extras' } })
   api.put(PODS, { metadata: workload, spec: { ...POD_SPEC, nodeName: 'node-1' }, status: { phase: 'Running' } })
   api.put(PODS, { metadata: own('unrelated'), spec: { containers: [{ name: 'controller', image: 'CANARY-image' }] } })
@@ -161,6 +164,7 @@ test('doctor --bundle contains no canary secret, and keeps what a diagnosis need
   assert.match(files.get('README.txt') ?? '', /contains IP and MAC addresses.*Nothing is missing/s)
   assert.match(files.get('doctor.json') ?? '', /"checks"/)
   assert.match(files.get('status.json') ?? '', /default\/web/)
+  assert.match(files.get('history.json') ?? '', /node-1 stopped responding.*default\/web/s)
   assert.match(files.get('versions.json') ?? '', /v1\.34\.0/)
   assert.match(files.get('objects/nodes.json') ?? '', /"rack":"r1"/)
   assert.match(files.get('objects/bgppeers.json') ?? '', /"password":"<redacted>".*"peerAddress":"10\.0\.0\.2"/)

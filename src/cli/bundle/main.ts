@@ -2,15 +2,17 @@
 /** Implements `doctor --bundle`, which writes a support archive that is safe to post in public. */
 
 import * as v from 'valibot'
+import { Incident } from '../../findings/incident-history.ts'
 import { BGP_PEERS, EVENTS, PODS, SERVICES } from '../../kube/api-resources.ts'
 import { OperationalError } from '../../lib/errors.ts'
 import { COMMIT, formatBuild, VERSION } from '../../lib/version.ts'
 import { LoadBalancerStatusFields } from '../../model/object-schemas.ts'
-import { lenientObject, RawText } from '../../model/schema.ts'
+import { lenientObject, parseOrNull, RawText } from '../../model/schema.ts'
 import { FOREIGN_ADDRESS_ANNOTATIONS } from '../../model/service/foreign-address-annotations.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { describeError } from '../cluster/describe-error.ts'
 import type { CommandContext } from '../command-context.ts'
+import { readHistory } from '../history/read-history.ts'
 import { buildClusterStatus, type ClusterReading } from '../status/read-cluster.ts'
 import { collectLogs, MAX_LOG_LINES } from './collect-logs.ts'
 import {
@@ -37,10 +39,11 @@ const CONTENT_NOTICE =
 const README = `This is a support bundle of metallb-ts, written by "doctor --bundle".
 
 ${CONTENT_NOTICE}
-It contains no Secrets, ConfigMaps, passwords, tokens or kubeconfigs, and only selected fields, labels and annotations.
+It contains no Secrets, passwords, tokens or kubeconfigs, no ConfigMap but the history, and only selected fields, labels and annotations.
 Removed values read <redacted>. Equal sharing keys have the same <sharing-key-N>.
 
   doctor.json, status.json  the results of these commands
+  history.json              the incidents of the past 30 days
   versions.json             the versions of the CLI, the controller and Kubernetes
   objects/                  one list for each kind; a kind that could not be read has no file
   logs/                     up to ${MAX_LOG_LINES} recent lines of each daemon
@@ -145,10 +148,12 @@ async function collectFiles(cluster: Cluster, doctor: DoctorResult | string) {
     status: await buildClusterStatus(doctorResult.reading),
   }
 
+  const history = namespace === null ? null : await collectHistory(cluster, omissions)
+
   for (const name of listPublicNames(lists)) scrubber.addPublicName(name)
 
   const files = new Map<string, string>()
-  for (const [name, value] of Object.entries({ ...commandOutputs, versions })) {
+  for (const [name, value] of Object.entries({ ...commandOutputs, ...(history && { history }), versions })) {
     const text = `${JSON.stringify(scrubber.scrubValue(value), null, 1)}\n`
     if (text.length > MAX_RESULT_CHARS) omissions.push(`${name}.json: it exceeds the size limit`)
     else files.set(`${name}.json`, text)
@@ -159,6 +164,18 @@ async function collectFiles(cluster: Cluster, doctor: DoctorResult | string) {
   const host = URL.parse(cluster.server)?.hostname || cluster.server
   const scrubbedOmissions = omissions.map((line) => scrubber.scrubText(line.replaceAll(host, '<api-server>')))
   return { files, omissions: scrubbedOmissions.toSorted() }
+}
+
+/** Returns the history without the fields that only a later release knows, or null after noting why it is missing. */
+async function collectHistory(cluster: Cluster, omissions: string[]): Promise<object | null> {
+  const history = await readHistory(cluster)
+  if ('error' in history) {
+    omissions.push(`history.json: ${history.error}`)
+    return null
+  }
+
+  const incidents = history.value.incidents.flatMap((incident) => parseOrNull(Incident, incident) ?? [])
+  return { ...history.value, incidents }
 }
 
 /** Formats objects as a Kubernetes List in JSON, with one object on each line. */

@@ -11,6 +11,7 @@ import { defineCheckCommand } from './check.ts'
 import { appendValue, createDurationOption, DocumentedCommand, findSubcommand, runCommand } from './define-command.ts'
 import { defineDiagnosticCommands } from './diagnostics.ts'
 import { CommandHelpFormatter, getCommandPath } from './help.ts'
+import { defineHistoryCommand } from './history.ts'
 import { defineLogsCommand, defineVersionCommand } from './installation.ts'
 import { defineFailoverTestCommand, defineUiCommand } from './live.ts'
 import { defineMoveCommands } from './move.ts'
@@ -39,6 +40,7 @@ export function createProgram(name: string, daemons: DaemonSummaries = []): Comm
 
   addGroup(inspect, [
     ...defineDiagnosticCommands(),
+    defineHistoryCommand(),
     defineLogsCommand(),
     defineUiCommand(),
     ...defineFeatureCommands(inspect),

@@ -34,6 +34,8 @@ const CASES = [
   { name: 'commands after a global flag', line: '--context status sim', expected: 'simulate :4' },
   { name: 'commands after help', line: 'help sim', expected: 'simulate :4' },
   { name: 'no hidden command', line: 'vty', expected: ':4' },
+  { name: 'the kinds of history', line: 'history ', expected: 'service node :4' },
+  { name: 'the nodes of history', line: 'history node node-2', expected: 'node-2 :4' },
   { name: 'subcommands', line: 'fleet st', expected: 'status :4' },
   { name: "a command's flags", line: 'simulate --th', expected: '--then :4' },
   { name: 'the flags that make status repeat', line: 'status --wa', expected: '--watch --wait :4' },

@@ -95,6 +95,7 @@ function buildSections(
 /** Summarizes each part of the response that applies to this cluster. */
 function summarizeResponse(response: StatusResponse, verbose: boolean): readonly SectionSummary[] {
   return [
+    summarizeLastFailure(response),
     summarizeConfiguration(response),
     summarizeServices(response),
     summarizeGlobalServices(response),
@@ -178,6 +179,15 @@ function listServiceCauseReferences({ services: rows, findings, at }: StatusResp
     return `${subject}: see ${code} under ${group.toUpperCase()}`
   })
   return [...new Set(lines)].slice(0, MAX_LISTED_ROWS)
+}
+
+function summarizeLastFailure({ lastFailure, at }: StatusResponse): SectionSummary | null {
+  if (!lastFailure) return null
+
+  const { start, description } = lastFailure
+  const time = `${formatApproximateAge(start, Date.parse(at))} ago, at ${formatTime(start)}`
+  const summary = sanitizeForTerminal(`${time}: ${description}. See "kubectl metallb history".`)
+  return { title: 'LAST FAILURE', summary }
 }
 
 function summarizeConfiguration({ staleConfig, findings }: StatusResponse): SectionSummary | null {

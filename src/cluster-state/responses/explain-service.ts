@@ -30,6 +30,7 @@ import { collectNonServiceAddresses } from '../non-service-addresses.ts'
 import { buildPublishedClusterState } from '../published-cluster-state.ts'
 import type { CachedService } from '../service-cache.ts'
 import { listLastMoveSteps } from './explain-last-move.ts'
+import { listLastOutageSteps } from './explain-last-outage.ts'
 import { buildPerNodeExplanationSteps, collectNodeInputs } from './explain-nodes.ts'
 import { IMPORT_POLICY_STEP } from './explain-objects.ts'
 import { listPoolSteps } from './explain-pool-choice.ts'
@@ -117,6 +118,7 @@ export async function explainService(entry: CachedService, context: ExplainConte
   steps.push(...listReservationSteps(row.addresses, status.reservations ?? []))
   if (model && table) steps.push(...listPoolSteps(service, model, table))
   const trafficSteps = await listTrafficSteps(subject, context)
+  const outageSteps = listLastOutageSteps(service.key, cluster, Date.parse(status.at))
 
   return {
     ...summarize(row, status.findings),
@@ -126,7 +128,7 @@ export async function explainService(entry: CachedService, context: ExplainConte
     // If the Service is healthy, `row.since` is the time at which it got its address. That time is omitted if a node is
     // dead, because a reader would mistake it for the start of the outage.
     since: deadNodes.length > 0 && !isServiceUnhealthy(row) ? null : row.since,
-    steps: [...steps, ...trafficSteps, ...listLastMoveSteps(row, context)],
+    steps: [...steps, ...trafficSteps, ...listLastMoveSteps(row, context), ...outageSteps],
     history: listRecentDecisions(row, history),
     // A fix is useless if it leaves the Service with an address in the Pod network or the Service network.
     remediation: isInClusterNetwork ? null : remediation,

@@ -2,6 +2,7 @@
 /** Builds the `status` and `doctor` responses from the cached objects of a cluster and the collected facts. */
 
 import type { FullSnapshot } from '../../diagnostics/checks/check.ts'
+import { findLastFailure } from '../../diagnostics/checks/history.ts'
 import { listDoctorChecks } from '../../diagnostics/doctor-checks.ts'
 import { adoptRootCause } from '../../diagnostics/merge-findings.ts'
 import {
@@ -44,7 +45,7 @@ export async function buildStatusResponse(
     const findings = byService.get(row.service)?.map(({ finding }) => finding) ?? []
     return adoptRootCause(row, findings)
   })
-  return { ...status, services }
+  return { ...status, services, ...findLastFailure(sources.cluster, sources.nowMs) }
 }
 
 /**
