@@ -2,8 +2,9 @@
 /**
  * Selects addresses for a Service that has none, or that lacks one of its two IP families. In order of precedence,
  * these are the requested addresses, the Service's previous addresses, the first usable addresses of the requested
- * pool, or those of the first autoAssign pool that has any. All addresses come from one pool. This file does not modify
- * the allocation table.
+ * pool, or those of the first autoAssign pool that has any. All addresses come from one pool. Within that pool, an
+ * address with the Service's former IPv6 suffix comes first (ipv6-suffix.ts). This file does not modify the allocation
+ * table.
  */
 
 import { getNames } from '../model/message-format.ts'
@@ -32,6 +33,7 @@ import type { AllocationRequest } from './allocation-request-types.ts'
 import type { AllocationTable, CandidateAllocation } from './allocation-table.ts'
 import { isIntendedUse } from './infrastructure-addresses.ts'
 import { getPrimaryFamily, listFamilies } from './ip-family.ts'
+import { findAddressWithSuffix } from './ipv6-suffix.ts'
 import { checkNamespaceLabelsSize } from './oversized-objects.ts'
 import { checkServiceAllocation } from './pool-selection.ts'
 import { reusePreviousAddresses } from './previous-address.ts'
@@ -105,6 +107,9 @@ function chooseSecondAddress(
   request: AllocationRequest,
   { kept, family }: PartialAllocation,
 ): Ip | null {
+  const withSuffix = family === 'ipv6' && findAddressWithSuffix(table, request, kept.pool)
+  if (withSuffix) return withSuffix
+
   // `checkAddressConflicts` lets a Service request an address that is retained for another Service in its namespace.
   // The paired address is not requested, so it needs this stricter check.
   const isRetainedForOther = (ip: Ip) =>
@@ -230,7 +235,7 @@ function chooseFromPools(
   let lastResort: AllocateResult | null = null
   let singleFamily: CandidateAllocation | null = null
   for (const { name, allocation: serviceAllocation } of pools) {
-    const ips = families.map((family) => table.findFirstUsable(name, family, sharing)).filter((ip) => ip !== null)
+    const ips = families.flatMap((family) => chooseFromPool(table, request, { pool: name, family }) ?? [])
 
     const hasAllFamilies = ips.length === families.length
     if (hasAllFamilies) {
@@ -247,6 +252,21 @@ function chooseFromPools(
   if (lastResort) return lastResort
   if (singleFamily && service.ipFamilyPolicy === 'PreferDualStack') return { ok: true, candidate: singleFamily }
   return null
+}
+
+/** Returns the address of one IP family that a pool offers to a Service without addresses, or null if it has none. */
+function chooseFromPool(
+  table: AllocationTable,
+  request: AllocationRequest,
+  { pool, family }: Readonly<{ pool: string; family: IpFamily }>,
+): Ip | null {
+  const { sharing } = request
+  const withSuffix = findAddressWithSuffix(table, request, pool)
+  if (!withSuffix) return table.findFirstUsable(pool, family, sharing)
+  if (family === 'ipv6') return withSuffix
+
+  // The suffix decides with which Services this one shares, so its IPv4 address must follow.
+  return chooseSecondAddress(table, request, { kept: { pool, ips: [withSuffix], sharing }, family })
 }
 
 /**

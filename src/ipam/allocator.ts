@@ -24,9 +24,10 @@ import {
 import { convergeServiceBatchIncrementally } from './converge-service-batch.ts'
 import { mustAwaitDuplicateAddressProbes, undoAllocation } from './duplicate-address-probe-wait.ts'
 import type { ExcludedAddress, ExcludedAddresses } from './infrastructure-addresses.ts'
+import { hasSuffixToKeep } from './ipv6-suffix.ts'
 import { listOtherClassEvents } from './other-load-balancer-class.ts'
 import { PendingServiceQueue } from './pending-queue.ts'
-import { findReservation } from './reservation-policy.ts'
+import { findReservation, parseReservationIps } from './reservation-policy.ts'
 import { ReservationTracker } from './reservation-tracker.ts'
 import { getStatusAddresses } from './service-address-index.ts'
 import { AddressConflictChecker, type ServiceUnderConflictCheck } from './unallocated-pool-address-use.ts'
@@ -381,7 +382,8 @@ export class Allocator<Entry extends AllocatorServiceEntry> {
 
   /**
    * Limits a frozen or unreadable Service to the addresses in its status. An address that the Service cannot keep is
-   * not replaced, because the new address would never be published.
+   * not replaced, because the new address would never be published. Only an address with its IPv6 suffix stays claimed,
+   * because grace periods end one by one, and another Service could take that address in an earlier pass.
    */
   #keepCurrentAddresses(service: Service, { allocation, freed }: ConvergeResult): void {
     const { key } = service
@@ -396,8 +398,14 @@ export class Allocator<Entry extends AllocatorServiceEntry> {
       this.#pending.onFreed(this.table.setUnmanagedAddresses(key, []))
       this.table.externallyWritten.set(key, [])
     } else {
+      // A Service whose status another controller writes may stay frozen for ever, so nothing is kept for it.
+      const request = parseAllocationRequest(service, this.table)
+      const isOverwritten = this.table.externallyWritten.get(key).length > 0
+      const allocated = parseReservationIps({ addresses: allocation?.ips ?? [] })
+      const released = allocated.filter((ip) => isOverwritten || !hasSuffixToKeep(this.table, request, ip))
+      this.#pending.onFreed(this.table.releaseAddresses(key, released))
+
       // The addresses stay in the status, so they must not be offered to another Service.
-      this.#pending.onFreed(this.table.release(key))
       this.#pending.onFreed(this.table.setUnmanagedAddresses(key, getStatusAddresses(service)))
     }
   }

@@ -44,13 +44,13 @@ const CASES: readonly Readonly<{
     name: 'replaces only the IPv6 address of PreferDualStack after a change of the prefix',
     fields: PREFER_DUAL_STACK,
     pools: [OTHER, NEW],
-    expected: '192.0.2.15 2001:db8:2::',
+    expected: '192.0.2.15 2001:db8:2::15',
   },
   {
     name: 'replaces only the IPv6 address of RequireDualStack after a change of the prefix',
     fields: REQUIRE_DUAL_STACK,
     pools: [OTHER, NEW],
-    expected: '192.0.2.15 2001:db8:2::',
+    expected: '192.0.2.15 2001:db8:2::15',
   },
   {
     name: 'replaces only the IPv4 address, which stays first',
@@ -152,7 +152,7 @@ test('Allocator keeps the unchanged one of two requested addresses while the oth
 
 test('Allocator serves a requested second address before an automatic one', () => {
   const services = [
-    buildService('auto', { ...REQUIRE_DUAL_STACK, ...withIngressIps('192.0.2.11', '2001:db8:1::11') }),
+    buildService('auto', { ...REQUIRE_DUAL_STACK, ...withIngressIps('192.0.2.11', '2001:db8:1::') }),
     buildService('web', { ...REQUIRE_DUAL_STACK, ...HELD, ...pin('192.0.2.15,2001:db8:2::') }),
   ]
   const cluster = new AllocatorFixture([NEW], services)
@@ -211,7 +211,12 @@ test('Allocator gives Services that share their IPv4 address the same new IPv6 a
   cluster.configure([NEW])
   assert.deepEqual(
     services.map(({ name }) => summarize(cluster, name)),
-    ['192.0.2.15 2001:db8:2::', '192.0.2.16 2001:db8:2::1', '192.0.2.15 2001:db8:2::', '192.0.2.16 2001:db8:2::1'],
+    [
+      '192.0.2.15 2001:db8:2::15',
+      '192.0.2.16 2001:db8:2::16',
+      '192.0.2.15 2001:db8:2::15',
+      '192.0.2.16 2001:db8:2::16',
+    ],
   )
 })
 

@@ -184,14 +184,16 @@ test('Allocator keeps the suffix of a PreferDualStack Service while it redistrib
   assert.deepEqual(addresses, ['192.0.2.10 fd0b::11', '192.0.2.11 fd0b::10', ''])
 })
 
+function buildSharer(name: string, port: number, host: number): Service {
+  return buildService(name, {
+    ...REQUIRE_DUAL_STACK,
+    ...withIngressIps(`198.51.100.${host}`, `fd0a::${host}`),
+    ...withPorts(`TCP/${port}`),
+    ...withMetallbAnnotations({ 'allow-shared-ip': 'k' }),
+  })
+}
+
 test('Allocator gives sharers the same pair of addresses if the ranges of both families change', () => {
-  const buildSharer = (name: string, port: number, host: number) =>
-    buildService(name, {
-      ...REQUIRE_DUAL_STACK,
-      ...withIngressIps(`198.51.100.${host}`, `fd0a::${host}`),
-      ...withPorts(`TCP/${port}`),
-      ...withMetallbAnnotations({ 'allow-shared-ip': 'k' }),
-    })
   const services = [
     buildSharer('a', 80, 15),
     buildSharer('b', 443, 16),

@@ -11,6 +11,7 @@ import type { AllocationRequest } from './allocation-request-types.ts'
 import type { AllocationTable, CandidateAllocation } from './allocation-table.ts'
 import { describeExcludedAddress, isServiceThePeerOrNameServer, isWithheld } from './infrastructure-addresses.ts'
 import { listFamilies } from './ip-family.ts'
+import { findAddressWithSuffix } from './ipv6-suffix.ts'
 import { isAutoAssignable } from './pool-selection.ts'
 import { parseReservationIps } from './reservation-policy.ts'
 import { createErrorEvent, type ServiceEvent } from './validate-existing-addresses.ts'
@@ -42,7 +43,10 @@ export function reusePreviousAddresses(table: AllocationTable, request: Allocati
   const families = listFamilies(familySet)
   const ips = families.flatMap((family) => {
     const previous = candidate.ips.find((ip) => ip.family === family)
-    if (!previous) return table.findFirstUsable(candidate.pool, family, sharing) ?? []
+    if (!previous) {
+      const withSuffix = family === 'ipv6' ? findAddressWithSuffix(table, request, candidate.pool) : null
+      return withSuffix ?? table.findFirstUsable(candidate.pool, family, sharing) ?? []
+    }
     if (!isAvoided(table, request, previous)) return previous
 
     // A hint is not proof, so the previous address is still used if the pool has no replacement.

@@ -1,12 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Measures address allocation: for all Services from scratch, for all Services after a restart, and for one Service
- * among many.
+ * Measures address allocation: for all Services from scratch, for all Services after a restart or a change of the IPv6
+ * prefix, and for one Service among many.
  */
 
 import assert from 'node:assert/strict'
 import { performance } from 'node:perf_hooks'
 import { AllocationTable } from '../../src/ipam/allocation-table.ts'
+import { Allocator } from '../../src/ipam/allocator.ts'
 import { convergeService } from '../../src/ipam/converge-service.ts'
 import type { Service } from '../../src/model/service/service.ts'
 import { convergeServiceBatch } from '../framework/builders/ipam/allocator-fixture.ts'
@@ -15,6 +16,7 @@ import {
   buildPool,
   buildService,
   PREFER_DUAL_STACK,
+  withIngressIps,
   withMetallbAnnotations,
   withPorts,
 } from '../framework/builders/ipam/parsed-objects.ts'
@@ -41,13 +43,20 @@ const WORKLOADS: readonly Workload[] = [
   })),
 ]
 
+/** Dual-stack Services with addresses of another prefix. Every second suffix is outside the new range. */
+const RENUMBERED = buildWorkload('', (i) => ({
+  ...PREFER_DUAL_STACK,
+  ...withIngressIps(`10.0.${i >> 8}.${i & 255}`, `2001:db8:1::${i % 2}:${i}`),
+})).services
+const RENUMBERED_POOLS = [buildPool('a', '10.0.0.0/16 2001:db8::/112')]
+
 function buildWorkload(name: string, buildFields: (index: number) => Partial<Service>): Workload {
   return { name, services: Array.from({ length: SERVICE_COUNT }, (_, i) => buildService(`web-${i}`, buildFields(i))) }
 }
 
 /** Compares the time per Service among 10,000 Services with that among 1,000, as medians of five alternating runs. */
 export async function bench(): Promise<Measurement[]> {
-  return WORKLOADS.flatMap(({ name, services }) => {
+  const measurements = WORKLOADS.flatMap(({ name, services }) => {
     const allocated = [...convergeServiceBatch(new AllocationTable(POOLS), services)].map(([before, result]) =>
       applyAllocationToService(before, result),
     )
@@ -57,6 +66,7 @@ export async function bench(): Promise<Measurement[]> {
       measureGrowth(`ipam: ${name}, one changed`, allocated, measureSingleChange),
     ]
   })
+  return [...measurements, measureGrowth('ipam: dual-stack Services, new prefix', RENUMBERED, measurePrefixChange)]
 }
 
 function measureGrowth(
@@ -77,6 +87,25 @@ function measureAllocateAll(services: readonly Service[]): number {
       assert(allocation, key)
     }
   })
+  return elapsedMs / services.length
+}
+
+/** Returns the mean milliseconds per Service for the pass that starts the grace period, and the one that ends it. */
+function measurePrefixChange(services: readonly Service[]): number {
+  const entries = new Map(services.map((service) => [service.key, { service, readable: true, lastEvents: null }]))
+  let isInGracePeriod = true
+  const allocator = new Allocator(entries, () => isInGracePeriod)
+
+  const elapsedMs = measureMs(() => {
+    allocator.configure({ pools: RENUMBERED_POOLS, pendingPools: [] }, '')
+    for (const _ of allocator.reconcile());
+
+    isInGracePeriod = false
+    for (const key of entries.keys()) allocator.requeue(key)
+    for (const _ of allocator.reconcile());
+  })
+
+  assert.deepEqual(allocator.table.getAllocation('default/web-998')?.ips, ['10.0.3.230', '2001:db8::998'])
   return elapsedMs / services.length
 }
 

@@ -210,7 +210,7 @@ function buildEntry(subject: Subject): AllocatorServiceEntry {
   return { service, readable: true, lastEvents: null }
 }
 
-test('property: Allocator keeps the suffixes if the grace periods end in any order, with restarts in between', () => {
+test('property: Allocator keeps the suffixes if the grace periods end in any order, with restarts in between', async () => {
   // Each Service has a grace period of its own, so a pass may have any subset of the Services.
   const batchesArbitrary = fc.tuple(existingArbitrary, newArbitrary).chain(([existing, added]) => {
     const subjects = [...existing, ...added]
@@ -242,5 +242,5 @@ test('property: Allocator keeps the suffixes if the grace periods end in any ord
     const addresses = entries.values().map(({ service }) => [service.name, service.ingress.map(({ ip }) => ip)])
     assertSuffixesKept(subjects, Object.fromEntries(addresses))
   })
-  fc.assert(property, { numRuns: 300 })
+  await fc.assert(property, { numRuns: 300 })
 })
