@@ -218,6 +218,20 @@ const CASES: Readonly<{
       /^All BGP sessions of node n are reset with this change of BGPPeer tor, because of holdTime\. The routers may lose the routes over them\.$/,
   },
   {
+    name: 'the last BGPPeer of a node is deleted',
+    others: [],
+    old: buildPeer('tor'),
+    updated: null,
+    warning: /^All BGP sessions of node n end with the deletion of BGPPeer tor\. The routers /,
+  },
+  {
+    name: 'one of two BGPPeers of a node is deleted',
+    others: [buildPeer('other', { peerAddress: '10.0.0.2' })],
+    old: buildPeer('tor'),
+    updated: null,
+    warning: null,
+  },
+  {
     name: 'one of two BGP sessions of a node is reset',
     others: [buildPeer('other', { peerAddress: '10.0.0.2' })],
     old: buildPeer('tor'),

@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Runs the command that the guide to dry runs gives as the gate for any CI. */
+/** Runs the gate as the guide to dry runs gives it: the command for any CI, and the step for GitHub Actions. */
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
-import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
+import { parse } from 'yaml'
 import { formatAssignedServiceYaml, formatL2AdYaml, formatPoolYaml } from '../framework/builders/manifest-builders.ts'
 import { parseCodeBlocks } from '../framework/markdown-blocks.ts'
 import { ROOT, readRepoFile } from '../framework/repo-files.ts'
@@ -35,5 +36,31 @@ for (const { name, manifests, status, output } of CASES) {
 
     assert.equal(result.status, status)
     assert.match(result.stdout + result.stderr, output)
+  })
+}
+
+const workflow = parseCodeBlocks(guide).find(({ text }) => text.startsWith('# .github/workflows/'))
+const gateStep: string = parse(workflow?.text ?? '').jobs.gate.steps.at(-1).run
+/** Replaces the arguments up to --cluster with an export, and runs the CLI. */
+const CLI_WITHOUT_CLUSTER = 'metallb() { shift 4; "$CLI" simulate cluster.yaml "$@"; }'
+
+for (const { description, status } of [
+  { description: '', status: 1 },
+  { description: 'Retire the pool.\r\nAllow-Disruption: IPAddressPool/team\r\n', status: 0 },
+]) {
+  test(`the workflow of dry-run.md names a disruption in the log and the summary when it exits with ${status}`, (t) => {
+    const cwd = mkdtempSync(join(tmpdir(), 'metallb-gate-guide-'))
+    t.after(() => rmSync(cwd, { recursive: true }))
+    writeFileSync(join(cwd, 'cluster.yaml'), COMMON + TEAM + formatAssignedServiceYaml('web', ['192.0.2.130']))
+    writeFileSync(join(cwd, 'rendered.yaml'), COMMON)
+
+    const summary = join(cwd, 'summary.md')
+    const runner = { RUNNER_TEMP: cwd, GITHUB_STEP_SUMMARY: summary, GATE_KUBECONFIG: '', DESCRIPTION: description }
+    const env = { ...process.env, ...runner, CLI: join(ROOT, 'bin/metallb') }
+    const result = spawnSync('bash', ['-ec', `${CLI_WITHOUT_CLUSTER}\n${gateStep}`], { cwd, env, encoding: 'utf8' })
+
+    assert.equal(result.status, status, result.stderr)
+    assert.match(result.stdout, /Service\/default\/web/)
+    assert.equal(readFileSync(summary, 'utf8'), result.stdout)
   })
 }

@@ -24,6 +24,10 @@ const POOL = buildPool('routed', '198.51.100.0/28')
 const ADVERTISEMENT = buildMetallbObject('BGPAdvertisement', 'all', {})
 const PEER_SPEC = { myASN: 64_500, peerASN: 64_501, peerAddress: '192.0.2.1', passwordSecret: { name: 'tor' } }
 const buildPeer = (fields = {}) => buildMetallbObject('BGPPeer', 'tor', { ...PEER_SPEC, ...fields }, 'v1beta2')
+const WEB = {
+  ...buildService('web', { clusterIP: '10.96.0.9', loadBalancerClass: 'example.com/lb' }),
+  status: { loadBalancer: { ingress: [{ ip: '198.51.100.5' }] } },
+}
 
 /** Returns a cluster in which only node a has a speaker, and whose controller handles the class of the Service web. */
 function createCluster(): FakeCommandContext {
@@ -35,8 +39,7 @@ function createCluster(): FakeCommandContext {
   api.put(resources.BGP_ADVERTISEMENTS, ADVERTISEMENT)
   api.put(resources.BGP_PEERS, buildPeer())
 
-  const service = buildService('web', { clusterIP: '10.96.0.9', loadBalancerClass: 'example.com/lb' })
-  api.put(resources.SERVICES, { ...service, status: { loadBalancer: { ingress: [{ ip: '198.51.100.5' }] } } })
+  api.put(resources.SERVICES, WEB)
   api.put(resources.ENDPOINT_SLICES, buildEndpointSlice('web', ['a']))
 
   const report = { version: '0.2.0', at: new Date(context.clock.wallMs()), loadBalancerClasses: ['example.com/lb'] }
@@ -71,7 +74,7 @@ test('simulate --cluster reads no Secret, and names the password as an assumptio
 
   const result = await runGate(context, [POOL, ADVERTISEMENT, buildPeer()])
 
-  assert.deepEqual(result, { status: 0, types: [], codes: ['passwords'] })
+  assert.deepEqual(result, { status: 0, types: [], codes: ['passwords', 'omitted'] })
   assert.ok(!context.cluster.api.requests.some(({ resource }) => resource === 'secrets'))
 })
 
@@ -102,6 +105,52 @@ test('simulate --cluster does not prune an object that Argo CD would keep', asyn
 
   assert.equal((await runGate(context, [POOL, buildPeer()])).status, 0)
 })
+
+for (const { name, owners, expected } of [
+  { name: 'a Service that Flux would delete', owners: undefined, expected: ['address'] },
+  { name: "no Service to which an operator has copied Flux's labels", owners: [{ kind: 'Gateway' }], expected: [] },
+]) {
+  test(`simulate --cluster reports ${name}`, async () => {
+    const context = createCluster()
+    const { api } = context.cluster
+    const labels = { 'kustomize.toolkit.fluxcd.io/name': 'net' }
+    api.put(resources.IP_ADDRESS_POOLS, { ...POOL, metadata: { ...POOL.metadata, labels } })
+    api.put(resources.SERVICES, { ...WEB, metadata: { ...WEB.metadata, labels, ownerReferences: owners } })
+
+    assert.deepEqual((await runGate(context, [POOL, ADVERTISEMENT, buildPeer()])).types, expected)
+  })
+}
+
+const ETH0 = { name: 'eth0', networks: ['198.51.100.0/24'] }
+const ETH1 = { name: 'eth1', networks: ['203.0.113.0/24'] }
+const WLAN0 = { ...ETH0, name: 'wlan0' }
+const FULL_REPORT = Array.from({ length: 16 }, (_, index) => ({ ...ETH0, name: `vlan${index}` }))
+
+/** `reported` has the interfaces of the speaker. `old` and `updated` have those of the L2Advertisement. */
+const INTERFACE_CASES = [
+  { name: 'a misspelt interface', reported: [ETH0], old: [], updated: ['eht0'], status: 1 },
+  { name: 'the right interface', reported: [ETH0, ETH1], old: [], updated: ['eth0'], status: 0 },
+  { name: 'an interface in another network', reported: [ETH0, ETH1], old: [], updated: ['eth1'], status: 1 },
+  { name: 'one of two interfaces in the network', reported: [ETH0, WLAN0], old: [], updated: ['eth0'], status: 0 },
+  { name: 'a repaired name', reported: [ETH0, ETH1], old: ['eth0', 'eht1'], updated: ['eth0', 'eth1'], status: 0 },
+  { name: 'a speaker that reports none', reported: [], old: [], updated: ['eht0'], status: 0, isAssumed: true },
+  { name: 'a truncated report', reported: FULL_REPORT, old: [], updated: ['vlan16'], status: 0, isAssumed: true },
+]
+
+for (const { name, reported, old, updated, status, isAssumed = false } of INTERFACE_CASES) {
+  test(`simulate --cluster judges the interfaces of an L2Advertisement, and exits with ${status} for ${name}`, async () => {
+    const context = createCluster()
+    const { api } = context.cluster
+    const buildLayer2 = (interfaces: readonly string[]) => buildMetallbObject('L2Advertisement', 'lan', { interfaces })
+    const metadata = { name: 'speaker-a', namespace }
+    api.put(resources.CONFIGURATION_STATES, { metadata, status: { layer2Interfaces: reported } })
+    api.put(resources.L2_ADVERTISEMENTS, buildLayer2(old))
+
+    const result = await runGate(context, [POOL, ADVERTISEMENT, buildPeer(), buildLayer2(updated)])
+
+    assert.deepEqual([result.status, result.codes.includes('interfaces')], [status, isAssumed])
+  })
+}
 
 const NEEDED =
   'services nodes namespaces endpointslices ipaddresspools bgppeers addressreservations globalservices configurationstates bgpsessionstates configmaps'

@@ -83,6 +83,13 @@ const kustomization = (more = '', names = Object.keys(GIT)) =>
 const ownedLan = (metadata: string) => ({ cluster: { lan: withMetadata(lan(), metadata) }, git: { lan: '' } })
 const SHARING = 'annotations: { metallb.io/allow-shared-ip: key }'
 const HELM_LABELS = 'labels: { app.kubernetes.io/managed-by: Helm, app.kubernetes.io/instance: net }'
+const fromFlux = (name: string) =>
+  `labels: { kustomize.toolkit.fluxcd.io/name: ${name}, kustomize.toolkit.fluxcd.io/namespace: flux-system }`
+const fromArgo = (object: string) => `annotations: { argocd.argoproj.io/tracking-id: "net:${object}" }`
+const FLUX_LAN = withMetadata(lan(), fromFlux('net'))
+const FLUX_WEB = withMetadata(RUNNING.web, fromFlux('net'))
+const WITH_PASSWORD = { r1: peer('passwordSecret: { name: s }') }
+const RENAMED_SECRET = secret('old').replace('name: s,', 'name: s-5f7k2,')
 
 /** `expected` has the disruptions that are not allowed, as `TYPE OBJECT`. */
 const CASES: readonly (Change & Readonly<{ name: string; expected: readonly string[]; assumes?: string }>)[] = [
@@ -358,6 +365,93 @@ const CASES: readonly (Change & Readonly<{ name: string; expected: readonly stri
     flags: ['-l', 'from==git, !other'],
     expected: [WEB_ADDRESS],
   },
+  { name: 'a Service that Flux would delete', cluster: { lan: FLUX_LAN, web: FLUX_WEB }, expected: [WEB_ADDRESS] },
+  {
+    name: 'a renamed Service, whose old name Argo CD would delete',
+    cluster: {
+      lan: withMetadata(lan(), fromArgo('metallb.io/IPAddressPool:metallb-system/lan')),
+      web: withMetadata(RUNNING.web, fromArgo('/Service:default/web')),
+    },
+    git: { shop: formatServiceYaml('shop') },
+    expected: [WEB_ADDRESS],
+  },
+  {
+    name: 'a Service that the rendered chart no longer has',
+    both: { lan: withMetadata(lan(), HELM_LABELS) },
+    cluster: { web: withMetadata(RUNNING.web, HELM_LABELS) },
+    expected: [WEB_ADDRESS],
+  },
+  {
+    name: 'a Service that Flux applies from these files',
+    cluster: { lan: FLUX_LAN, web: FLUX_WEB },
+    git: { web: formatServiceYaml('web') },
+    expected: [],
+  },
+  {
+    name: 'a Service that Flux applies from other files',
+    cluster: { lan: FLUX_LAN, web: withMetadata(RUNNING.web, fromFlux('shop')) },
+    expected: [],
+    assumes: 'omitted',
+  },
+  {
+    name: "a Service to which an operator has copied Flux's labels",
+    cluster: { lan: FLUX_LAN, web: withMetadata(FLUX_WEB, 'ownerReferences: [{ kind: Gateway, name: web }]') },
+    expected: [],
+  },
+  {
+    name: 'a Service that Flux does not prune',
+    cluster: {
+      lan: FLUX_LAN,
+      web: withMetadata(FLUX_WEB, 'annotations: { kustomize.toolkit.fluxcd.io/prune: disabled }'),
+    },
+    expected: [],
+  },
+  { name: 'a Service of unknown origin that the files lack', expected: [], assumes: 'omitted' },
+  {
+    name: 'a Secret in use that Flux would delete',
+    both: WITH_PASSWORD,
+    cluster: { lan: FLUX_LAN, s: withMetadata(secret('old'), fromFlux('net')) },
+    expected: ['secret Secret/s'],
+  },
+  {
+    name: 'a Secret that Flux would delete, and that no BGPPeer names',
+    cluster: { lan: FLUX_LAN, s: withMetadata(secret('old'), fromFlux('net')) },
+    expected: [],
+  },
+  {
+    name: 'a Secret that is kept out of Git',
+    both: WITH_PASSWORD,
+    cluster: { lan: FLUX_LAN, s: secret('old') },
+    git: { other: RENAMED_SECRET.replace('password', 'token') },
+    expected: [],
+    assumes: 'omitted',
+  },
+  {
+    name: 'a renamed Secret whose old name a BGPPeer still has',
+    both: WITH_PASSWORD,
+    git: { s: RENAMED_SECRET },
+    expected: ['unknown Secret/s'],
+  },
+  {
+    name: 'an allowed Secret',
+    both: WITH_PASSWORD,
+    git: { s: RENAMED_SECRET },
+    flags: ['--allow', 'Secret/s'],
+    expected: [],
+  },
+  {
+    name: 'an address that is in no pool even before the change',
+    cluster: { web: formatAssignedServiceYaml('web', ['203.0.113.1']) },
+    expected: [],
+    assumes: 'staleAddresses',
+  },
+  {
+    name: 'unknown interfaces, if the endpoints are unknown too',
+    cluster: { slices: '' },
+    git: { l2: formatL2AdYaml('ipAddressPools: [lan], interfaces: [eht0]') },
+    expected: [],
+    assumes: 'interfaces',
+  },
   { name: 'an allowed Service', git: { lan: '' }, flags: ['--allow', 'Service/default/web'], expected: [] },
   { name: 'an allowed pool', git: { lan: '' }, flags: ['--allow', 'IPAddressPool/metallb-system/lan'], expected: [] },
   {
@@ -473,6 +567,25 @@ test('simulate deletes nothing without --prune, and lists a session reset among 
     { namespace: 'metallb-system', name: 'r1', what: 'session', before: nodes, after: nodes, fields: ['holdTime'] },
   ])
 })
+
+for (const { name, git, expected } of [
+  {
+    name: 'does not advise a Service to request an address if its pool is deleted',
+    git: { lan: '' },
+    expected: /^It loses 192\.0\.2\.20, and then has no address\. .*no pool contains 192\.0\.2\.20\.$/,
+  },
+  {
+    name: 'advises a Service whose own request fails',
+    git: { web: requesting('web', '203.0.113.1') },
+    expected: /no pool contains 203\.0\.113\.1\. Request an address from a pool\.$/,
+  },
+]) {
+  test(`simulate --fail-on disruption ${name}`, async () => {
+    const { text } = await runGate({ git })
+
+    assert.match(JSON.parse(text).disruptions[0].message, expected)
+  })
+}
 
 const TWO_DISRUPTIONS = { git: { l2: '', r1: peer('holdTime: 30s') }, flags: ['--allow', 'BGPPeer/r1'] }
 

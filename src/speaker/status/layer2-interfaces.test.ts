@@ -7,6 +7,7 @@ import { buildLayer2InterfacesStatus, noteFallbackInterfaces } from './layer2-in
 
 const LAN = buildLink({ addresses: [{ address: '192.0.2.11', prefixBits: 24 }] })
 const CARD = buildLink({ index: 3, name: 'eth1' })
+const ONLY_LAN = [{ name: 'eth0', networks: ['192.0.2.0/24'] }]
 
 for (const { name, other, expected } of [
   {
@@ -17,8 +18,8 @@ for (const { name, other, expected } of [
       { name: 'eth1', networks: [] },
     ],
   },
-  { name: 'is empty if the second card is down', other: { ...CARD, up: false }, expected: [] },
-  { name: 'is empty beside a bridge of Pods', other: { ...CARD, isHostOnly: true }, expected: [] },
+  { name: 'omits a card that is down', other: { ...CARD, up: false }, expected: ONLY_LAN },
+  { name: 'omits a bridge of Pods', other: { ...CARD, isHostOnly: true }, expected: ONLY_LAN },
 ]) {
   test(`buildLayer2InterfacesStatus ${name}`, () => {
     assert.deepEqual(buildLayer2InterfacesStatus([LAN, other], listInterfaceNetworks([LAN, other])), expected)

@@ -60,6 +60,17 @@ export async function testWebhookWarnings(
     assert.match(stderr, /^Warning: BGPPeer w spec\.passwordSecret\.name: .*\(unknownSecret\) Until then, /m)
   })
 
+  await t.test('deleting the last BGPPeer of a node warns that its sessions end', async (context) => {
+    const spec = { myASN: 64500, peerASN: 64501, peerAddress: '10.9.9.8' }
+    const peer = buildMetallbObject('BGPPeer', 'last', spec, 'v1beta2')
+    await server.client.create(peer)
+    context.after(() => server.client.delete(peer))
+
+    const args = [...NAMESPACE_ARGS, 'delete', 'bgppeer', 'last', '--dry-run=server']
+    const warning = 'Warning: All BGP sessions of nodes n1 and n2 end with the deletion of BGPPeer last.'
+    await waitFor(async () => kubectl(server, args).stderr.startsWith(warning))
+  })
+
   await t.test(
     'kubectl get shows pool usage, and deleting a pool warns which Services lose their addresses',
     async () => {
