@@ -2,10 +2,9 @@
 /** The rows of the benchmark `interfaces` for the commands that read a cluster. */
 import { join } from 'node:path'
 import { createScratchDirectory } from '../../framework/apiserver/scratch-directory.ts'
-import { compareTimes, median } from '../measurement.ts'
 import { type ClusterInput, getApiServer, selectCluster, THREE_SERVICES } from './measured-cluster.ts'
 import { buildPool } from './objects.ts'
-import { type Cost, compareGrowth, memoize, type Row } from './row.ts'
+import { type Cost, compareAlternating, compareGrowth, memoize, type Row } from './row.ts'
 import { SHAPES } from './shapes.ts'
 import type { StoredShapeName } from './stored-cluster.ts'
 import { timeCommand } from './time-command.ts'
@@ -14,9 +13,6 @@ import { writeManifests } from './write-manifests.ts'
 /** A command line on a cluster. It starts with `kubectl`, or with a command of `metallb`. */
 type Run = readonly [command: string, cluster: ClusterInput]
 
-/** A ratio has at least this many rounds, and more while they have used little time, because short runs vary most. */
-const MIN_ROUNDS = 3
-const MIN_TOTAL_CPU_MS = 4000
 const LARGE: ClusterInput = ['usual', 5000]
 const KUBECTL_LIST = 'kubectl get svc -A'
 const KUBECTL_EXPORT = 'kubectl get svc,nodes,ipaddresspools,l2advertisements -A -o json'
@@ -86,17 +82,12 @@ export const CLUSTER_ROWS: readonly Row[] = [
 ]
 
 function defineRatioRow(name: string, bound: number, { run, baseline }: Record<'run' | 'baseline', Run>): Row {
-  const measure = async (launcher: string) => {
-    // The two commands alternate, so that a change in the machine's speed affects both.
-    const times: number[] = []
-    const baselineTimes: number[] = []
-    while (times.length < MIN_ROUNDS || times.reduce((sum, ms) => sum + ms, 0) < MIN_TOTAL_CPU_MS) {
-      times.push((await timeRun(launcher, run)).cpuMs)
-      baselineTimes.push((await timeRun(launcher, baseline)).cpuMs)
-    }
-
-    return compareTimes({ ms: median(times), baselineMs: median(baselineTimes) }, bound)
-  }
+  const measure = (launcher: string) =>
+    compareAlternating(
+      () => timeRun(launcher, run),
+      () => timeRun(launcher, baseline),
+      bound,
+    )
   return { name, measure }
 }
 

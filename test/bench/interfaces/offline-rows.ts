@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The rows of the benchmark `interfaces` for the commands that read only files. */
-import { buildDeployment, buildMetallbObject, repeat } from './objects.ts'
-import { compareGrowth, memoize, type Row } from './row.ts'
+import { buildDeployment, buildMetallbObject, buildPeer, repeat, type ShapeObject } from './objects.ts'
+import { compareAlternating, compareGrowth, memoize, type Row } from './row.ts'
 import { SHAPES, type ShapeName } from './shapes.ts'
 import { timeCommand } from './time-command.ts'
 import { type ManifestFormat, writeManifests, writeRepository } from './write-manifests.ts'
@@ -38,6 +38,9 @@ const BRACES: Input = {
 /** The exit status of a command that has found problems. */
 const PROBLEMS = { status: 1 }
 
+const GATE_SERVICES = 5000
+const MAX_GATE_RATIO = 2
+
 export const OFFLINE_ROWS: readonly Row[] = [
   defineRow('check', getInput('usual')),
   defineRow('check', getInput('usual', 'yaml')),
@@ -69,6 +72,9 @@ export const OFFLINE_ROWS: readonly Row[] = [
   defineRow('simulate -o table', getInput('clusterIps')),
   defineRow('simulate -o table', getInput('bigSlices')),
 
+  defineGateRow('Layer 2', 'L2Advertisement', []),
+  defineGateRow('BGP', 'BGPAdvertisement', [buildPeer(0)]),
+
   defineRow('import', getInput('cilium')),
   defineRow('import', getInput('ciliumTenants')),
   defineRow('prefix-list', getInput('bgpTenants')),
@@ -81,6 +87,37 @@ function defineRow(command: string, { description, largeSize, write }: Input, ex
     async measure(launcher) {
       const run = (size: number) => timeCommand([launcher, ...command.split(' '), write(size)], expected)
       return compareGrowth(await run(largeSize), await run(10 * largeSize))
+    },
+  }
+}
+
+/**
+ * Defines a row that compares the gate with `simulate` without a change. The change takes one node out of the
+ * advertisement, so that every Service must be planned anew, and the manifests contain all Services.
+ */
+function defineGateRow(protocol: string, kind: string, peers: readonly ShapeObject[]): Row {
+  return {
+    name: `the gate with 5,000 Services on 500 nodes, ${protocol}, against simulate without a change`,
+    async measure(launcher) {
+      const objects = [
+        ...SHAPES.usual.build(GATE_SERVICES).filter((object) => object.kind !== 'L2Advertisement'),
+        ...peers,
+      ]
+      const inGit = objects.filter((object) => object.kind !== 'Node' && object.kind !== 'EndpointSlice')
+      const allButOne = { matchExpressions: [{ key: 'kubernetes.io/hostname', operator: 'NotIn', values: ['node-0'] }] }
+      const cluster = writeManifests([...objects, buildMetallbObject(kind, 'all', {})], 'json')
+      const manifests = writeManifests(
+        [...inGit, buildMetallbObject(kind, 'all', { nodeSelectors: [allButOne] })],
+        'json',
+      )
+
+      const simulate = [launcher, 'simulate', '-o', 'table', cluster]
+      const gate = [...simulate, '--then', manifests, '--prune', '--fail-on', 'disruption']
+      return await compareAlternating(
+        () => timeCommand(gate),
+        () => timeCommand(simulate),
+        MAX_GATE_RATIO,
+      )
     },
   }
 }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Defines a row of the benchmark `interfaces`, and the bound on the growth of a cost. */
-import { compareTimes, type Figure } from '../measurement.ts'
+import { compareTimes, type Figure, median } from '../measurement.ts'
 
 /** One figure, which can be measured without the others. `launcher` is the `metallb` of a fresh bundle. */
 export type Row = Readonly<{ name: string; measure: (launcher: string) => Promise<Figure> }>
@@ -22,6 +22,26 @@ export function compareGrowth(large: Cost, tenTimes: Cost): Figure {
 
   if (outputGrowth <= INPUT_GROWTH) return figure
   return { ...figure, note: `${figure.note}, with ${outputGrowth} times the output` }
+}
+
+/** A ratio has at least this many rounds, and more while they have used little time, because short runs vary most. */
+const MIN_ROUNDS = 3
+const MIN_TOTAL_CPU_MS = 4000
+
+/** Returns the ratio of two jobs' median costs. They alternate, so that a change in the machine's speed affects both. */
+export async function compareAlternating(
+  run: () => Promise<Cost>,
+  baseline: () => Promise<Cost>,
+  bound: number,
+): Promise<Figure> {
+  const times: number[] = []
+  const baselineTimes: number[] = []
+  while (times.length < MIN_ROUNDS || times.reduce((sum, ms) => sum + ms, 0) < MIN_TOTAL_CPU_MS) {
+    times.push((await run()).cpuMs)
+    baselineTimes.push((await baseline()).cpuMs)
+  }
+
+  return compareTimes({ ms: median(times), baselineMs: median(baselineTimes) }, bound)
 }
 
 /**
