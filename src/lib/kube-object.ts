@@ -2,7 +2,7 @@
 /**
  * The metadata of a Kubernetes object as an object source delivers it, before the object's other fields are validated.
  */
-import type { V1Condition } from '@kubernetes/client-node'
+import type { V1Condition, V1OwnerReference } from '@kubernetes/client-node'
 import type { SizeLimitedField } from './cached-field-size-limits.ts'
 import type { ObjectRef, Problem } from './config-problem.ts'
 import { asRecord, getNestedList, getNestedString } from './unstructured.ts'
@@ -21,6 +21,8 @@ export type ObjectMeta = Readonly<{
    * there are none.
    */
   finalizers?: readonly string[]
+  /** Only the CLI reads it, so the daemons' caches drop it. */
+  ownerReferences?: readonly V1OwnerReference[]
   uid?: string
   resourceVersion?: string
   /**
@@ -63,6 +65,11 @@ export function buildObjectKey(kind: string, namespace: string, name: string): s
 /** Returns the cache key `kind/namespace/name` for an object reference. */
 export function getObjectRefKey({ kind, namespace, name }: ObjectRef): string {
   return buildObjectKey(kind, namespace, name)
+}
+
+/** Returns a key by which a problem is recognized before and after a change, even if its message differs. */
+export function getProblemKey({ object, field, code }: Problem): string {
+  return `${getObjectRefKey(object)} ${field} ${code}`
 }
 
 /** Returns the cache key `kind/namespace/name` of a Kubernetes object. */

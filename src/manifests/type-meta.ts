@@ -160,6 +160,7 @@ function parseOptionalMetadata(
       annotations: toStringMap(metadata['annotations']),
       ...(isNonEmptyString(metadata['creationTimestamp']) && { creationTimestamp: metadata['creationTimestamp'] }),
       ...(isNonEmptyString(metadata['deletionTimestamp']) && { deletionTimestamp: metadata['deletionTimestamp'] }),
+      ...(Array.isArray(metadata['ownerReferences']) && { ownerReferences: metadata['ownerReferences'] }),
       ...(isNonEmptyString(metadata['uid']) && { uid: metadata['uid'] }),
       ...(isNonEmptyString(metadata['resourceVersion']) && { resourceVersion: metadata['resourceVersion'] }),
     },

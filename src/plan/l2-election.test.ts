@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as fc from 'fast-check'
 import { buildL2Advertisement } from '../../test/framework/builders/plan/cluster-state-fixture.ts'
-import { electL2OwnerNode, rankL2Candidates } from './l2-election.ts'
+import { electL2OwnerNode, type PastElections, rankL2Candidates } from './l2-election.ts'
 
 // Test vectors that match upstream MetalLB's election: candidates with their scores, address, and expected order.
 const VECTORS: Readonly<{ name: string; scores: Record<string, number>; ip: string; order: string[] }>[] = [
@@ -97,6 +97,25 @@ test('the Layer 2 election keeps the order of the remaining nodes when any node 
       const isRemaining = (node: string) => node !== removed
       const after = rankL2Candidates({ ...input, candidates: input.candidates.filter(isRemaining) })
       assert.deepEqual(after, rankL2Candidates(input).filter(isRemaining))
+    }),
+  )
+})
+
+test('electL2OwnerNode elects the same node with and without the past elections', () => {
+  const nodes = Array.from({ length: 8 }, (_, index) => `node-${index}`)
+  const election = fc.record({
+    candidates: fc.shuffledSubarray(nodes),
+    drained: fc.subarray(nodes, { maxLength: 3 }),
+    ip: fc.constantFrom('10.0.0.1', '10.0.0.2'),
+  })
+
+  fc.assert(
+    fc.property(fc.array(election, { minLength: 4 }), (elections) => {
+      const pastElections: PastElections = new Map()
+      for (const { candidates, drained, ip } of elections) {
+        const input = { candidates, ip, ads: [], metadata: new Map(drained.map((node) => [node, { drained: true }])) }
+        assert.equal(electL2OwnerNode({ ...input, pastElections }), electL2OwnerNode(input))
+      }
     }),
   )
 })

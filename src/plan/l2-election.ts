@@ -25,7 +25,14 @@ export type ElectionInput = Readonly<{
   ip: string
   /** Without it, no candidate is drained. */
   metadata?: MetadataByNode
+  pastElections?: PastElections | undefined
 }>
+
+/**
+ * For each address, the nodes whose hashes were last compared, and the one with the lowest. It takes memory for each
+ * node and address, so only `simulate` keeps it.
+ */
+export type PastElections = Map<string, Readonly<{ nodes: readonly string[]; winner: string }>>
 
 /**
  * Returns the node that wins the Layer 2 election, or null if there are no candidates. It equals the first entry of
@@ -63,8 +70,13 @@ function filterByBestScore(input: ElectionInput): string[] {
 
 /** Returns the candidate with the highest score and, among those, the lowest hash. Returns null if there is none. */
 function findTopCandidate(input: ElectionInput): string | null {
-  const { ip } = input
-  const [first, ...rest] = filterByBestScore(input)
+  const { ip, pastElections } = input
+  const nodes = filterByBestScore(input)
+
+  // A node that has lost to another one loses again, so its hash is not needed while that one is a candidate.
+  const past = pastElections?.get(ip)
+  const losers = past && nodes.includes(past.winner) ? new Set(past.nodes) : null
+  const [first, ...rest] = losers ? nodes.filter((node) => node === past?.winner || !losers.has(node)) : nodes
   if (first === undefined || rest.length === 0) return first ?? null
 
   let winner = { node: first, digest: hashCandidate(first, ip) }
@@ -72,6 +84,8 @@ function findTopCandidate(input: ElectionInput): string | null {
     const digest = hashCandidate(node, ip)
     if (digest < winner.digest) winner = { node, digest }
   }
+
+  pastElections?.set(ip, { nodes, winner: winner.node })
   return winner.node
 }
 

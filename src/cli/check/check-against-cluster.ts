@@ -2,7 +2,7 @@
 /** Implements `metallb check --cluster`, which validates manifests as a change to the objects in a live cluster. */
 
 import type { Problem } from '../../lib/config-problem.ts'
-import { getObjectKey, getObjectRefKey, type KubeObject } from '../../lib/kube-object.ts'
+import { getObjectKey, getObjectRefKey, getProblemKey, type KubeObject } from '../../lib/kube-object.ts'
 import type { ManifestObjects } from '../../manifests/merge-objects.ts'
 import { COMPATIBILITY_MODES } from '../../model/service/compatibility.ts'
 import { checkImpact } from './check-impact.ts'
@@ -57,8 +57,4 @@ function findCausedProblems(
   })
 
   return [...caused, ...checkImpact(files, live, options)]
-}
-
-function getProblemKey({ object, field, code }: Problem): string {
-  return `${getObjectRefKey(object)} ${field} ${code}`
 }

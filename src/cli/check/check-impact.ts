@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Warns in `check --cluster` about what running Services and BGP sessions would lose if the manifests were applied. */
 
-import { analyzeImpact, formatImpact, type Impact, mayHaveImpact } from '../../admission/impact-warnings.ts'
+import { analyzeImpact, formatImpact, type Impact, type Loss, mayHaveImpact } from '../../admission/impact-warnings.ts'
 import type { Problem } from '../../lib/config-problem.ts'
 import { buildObjectKey, getObjectKey, type KubeObject } from '../../lib/kube-object.ts'
 import { runToCompletion } from '../../lib/steps.ts'
@@ -34,33 +34,37 @@ export function checkImpact(
   const total = runToCompletion(analyzeImpact(config, apply(config, edits), { namespace, services, updatedServices }))
 
   const problems: Problem[] = []
-  const warn = (object: KubeObject, impact: Impact): void => {
-    for (const message of formatImpact(impact, object, { isDeleted: false })) {
+  const warn = (object: KubeObject, losses: readonly [Service, Loss][], sessions: Impact['sessions'] = []): void => {
+    for (const message of formatImpact({ ...total, losses: new Map(losses), sessions }, object)) {
       problems.push(files.locate(buildLintWarning(object, { field: 'spec', code: 'inUse', message })))
     }
   }
 
   // The manifests are applied one by one, and each loss is reported on the first one that causes it.
   const liveByKey = new Map(config.map((object) => [getObjectKey(object), object]))
-  let unexplained = new Set(listServices(total))
+  let unexplained = [...total.losses]
   let before: readonly KubeObject[] = config
   for (const edit of edits) {
-    if (unexplained.size === 0) break
+    if (unexplained.length === 0) break
     if (!mayHaveImpact({ old: liveByKey.get(getObjectKey(edit)) ?? null, updated: edit })) continue
 
     const after = apply(before, [edit])
-    const impact = runToCompletion(analyzeImpact(before, after, { namespace, services: unexplained }))
-    const caused = selectServices(total, new Set(listServices(impact)))
-    warn(edit, caused)
-    unexplained = unexplained.difference(new Set(listServices(caused)))
+    const { losses } = runToCompletion(
+      analyzeImpact(before, after, { namespace, services: unexplained.map(([service]) => service) }),
+    )
+    warn(
+      edit,
+      unexplained.filter(([service]) => losses.has(service)),
+    )
+    unexplained = unexplained.filter(([service]) => !losses.has(service))
     before = after
   }
 
   // The remaining Services lose something through their own manifests.
   const manifestsByKey = new Map(manifests.map((object) => [getObjectKey(object), object]))
-  for (const service of unexplained) {
-    const manifest = manifestsByKey.get(buildObjectKey('Service', service.namespace, service.name)) ?? edits[0]
-    if (manifest) warn(manifest, selectServices(total, new Set([service])))
+  for (const [service, loss] of unexplained) {
+    const manifest = manifestsByKey.get(`Service/${service.key}`) ?? edits[0]
+    if (manifest) warn(manifest, [[service, loss]])
   }
 
   for (const [peer, sessions] of Map.groupBy(total.sessions, (change) => change.peer)) {
@@ -68,7 +72,7 @@ export function checkImpact(
     const manifest =
       manifestsByKey.get(buildObjectKey('BGPPeer', namespace, peer)) ??
       edits.find(({ kind }) => kind === 'BGPPeer' || kind === 'Node')
-    if (manifest) warn(manifest, { ...selectServices(total, new Set()), sessions })
+    if (manifest) warn(manifest, [], sessions)
   }
   return problems
 }
@@ -88,20 +92,4 @@ function parseServices(
 function apply(objects: readonly KubeObject[], edits: readonly KubeObject[]): readonly KubeObject[] {
   const byKey = new Map([...objects, ...addNamespaceDefaults(edits)].map((object) => [getObjectKey(object), object]))
   return [...byKey.values()]
-}
-
-function listServices({ losingAll, losingOneFamily, unadvertised }: Impact): readonly Service[] {
-  return [...losingAll, ...losingOneFamily, ...unadvertised]
-}
-
-/** Returns the part of an impact that concerns these Services. */
-function selectServices(impact: Impact, services: ReadonlySet<Service>): Impact {
-  const select = (list: readonly Service[]) => list.filter((service) => services.has(service))
-  return {
-    losingAll: select(impact.losingAll),
-    losingOneFamily: select(impact.losingOneFamily),
-    unadvertised: select(impact.unadvertised),
-    sessions: [],
-    after: impact.after,
-  }
 }

@@ -16,7 +16,7 @@ import { listObjects } from '../../kube/objects.ts'
 import { ObjectTrimmer } from '../../kube/trim-cached-objects.ts'
 import type { Clock } from '../../lib/clock.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
-import { getNestedField, toStringMap } from '../../lib/unstructured.ts'
+import { asRecord, getNestedField, toStringMap } from '../../lib/unstructured.ts'
 import { isMetallbIoGroup } from '../../manifests/kinds.ts'
 import { validateAgainstCrdSchema } from '../../manifests/validate-against-crd.ts'
 import type { CompatibilityMode } from '../../model/service/compatibility.ts'
@@ -89,10 +89,12 @@ export function toValidObjects(resource: ApiResource, items: readonly unknown[])
     const object = trimmer.trim(item)
     const structure = object && validateAgainstCrdSchema(object)
     if (!structure?.ok) return []
-    if (!isMetallbIoGroup(structure.object.apiVersion)) return structure.object
 
-    // The daemons drop the annotations that protect an object from pruning.
-    const annotations = toStringMap(getNestedField(item, 'metadata', 'annotations'))
-    return { ...structure.object, metadata: { ...structure.object.metadata, annotations } }
+    // The daemons drop the metadata that tells whether a sync deletes an object.
+    const { annotations, ownerReferences } = asRecord(getNestedField(item, 'metadata'))
+    const restored = isMetallbIoGroup(structure.object.apiVersion)
+      ? { annotations: toStringMap(annotations) }
+      : Array.isArray(ownerReferences) && { ownerReferences }
+    return { ...structure.object, metadata: { ...structure.object.metadata, ...restored } }
   })
 }

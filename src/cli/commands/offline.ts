@@ -69,7 +69,7 @@ export class SimulateCommand extends DocumentedCommand {
       .addOption(new Option('--fail-on <what>', 'exit with status 1 if the change causes this').choices(['disruption']))
       .option(
         '--allow <objects>',
-        'accept the disruptions of Service/NAMESPACE/NAME, IPAddressPool/NAME or BGPPeer/NAME; may be repeated',
+        'accept the disruptions of Service/NAMESPACE/NAME, IPAddressPool/NAME, BGPPeer/NAME or Secret/NAME; may be repeated',
         appendValue,
       )
       .addOption(outputOption.choices(['json', 'table', 'markdown']))

@@ -135,10 +135,13 @@ function parseAllowances(texts: readonly string[]): ReadonlySet<string> {
     names.map((text) => {
       const [kind = '', ...rest] = text.split('/')
       const [name = '', namespace = ''] = rest.toReversed()
-      const isValid = kind === 'Service' ? rest.length === 2 : METALLB_KINDS.has(kind) && [1, 2].includes(rest.length)
+      const isValid =
+        kind === 'Service' ? rest.length === 2 : NAMESPACED_KINDS.has(kind) && [1, 2].includes(rest.length)
       if (isValid && !rest.includes('')) return formatObjectName({ kind, namespace, name })
 
-      throw createUsageError(`--allow ${text}: expected Service/NAMESPACE/NAME, IPAddressPool/NAME or BGPPeer/NAME`)
+      throw createUsageError(
+        `--allow ${text}: expected Service/NAMESPACE/NAME, IPAddressPool/NAME, BGPPeer/NAME or Secret/NAME`,
+      )
     }),
   )
 }

@@ -174,7 +174,9 @@ function findDanglingReferences({ problems, services }: AssumptionInput): readon
  */
 function listLayer2Candidates(input: AssumptionInput): readonly { nodes: string[]; namesInterfaces: boolean }[] {
   const { model, settings, announcements } = input
-  const withKnownEndpoints = listAdvertised(input).filter((assigned) => announcements.hasEndpointFacts(assigned))
+  const withKnownEndpoints = listAdvertised(input).filter(
+    (assigned) => settings.isGate || announcements.hasEndpointFacts(assigned),
+  )
   const poolsInUse = new Set(withKnownEndpoints.map(({ pool }) => pool ?? ''))
 
   // Without --speakers, every node has a running speaker.

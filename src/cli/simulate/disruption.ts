@@ -2,6 +2,7 @@
 /** Defines what `simulate --fail-on disruption` reports. */
 
 import type { ObjectRef } from '../../lib/config-problem.ts'
+import type { Assumption } from './assumptions.ts'
 
 /** The types of disruptions with their headings, the worst first. `unknown` means that the input does not tell. */
 export const DISRUPTION_TITLES = {
@@ -9,6 +10,7 @@ export const DISRUPTION_TITLES = {
   announcement: 'is no longer announced',
   route: 'loses a route',
   session: 'loses BGP sessions',
+  secret: 'is deleted while a BGPPeer needs it',
   pending: 'gets no address',
   invalid: 'has an error',
   unknown: 'cannot be judged',
@@ -22,6 +24,19 @@ export type Disruption = Readonly<{
   /** The values of --allow, any of which accepts this disruption. */
   allowedBy: readonly string[]
 }>
+
+/** What a rule of the gate finds: a disruption, or an assumption under which there is none. */
+export type Judgement = Disruption | Assumption
+
+/** Creates a disruption. By default, the name of its object allows it. */
+export function createDisruption(
+  type: Disruption['type'],
+  object: string,
+  message: string,
+  allowedBy = [object],
+): Disruption {
+  return { type, object, message, allowedBy }
+}
 
 /** Formats an object as --allow names it: `Service/NAMESPACE/NAME`, or `KIND/NAME` for the configuration. */
 export function formatObjectName({ kind, namespace, name }: ObjectRef): string {

@@ -9,7 +9,7 @@ import { type ConfigPart, getConfigPart } from '../../model/config/config-error-
 import { formatList } from '../../model/message-format.ts'
 import { listNamespacesWithUnknownLabels } from '../api-server-defaults.ts'
 import { hasNodes, listGivenObjects } from './cluster.ts'
-import { type Disruption, formatObjectName } from './disruption.ts'
+import { createDisruption, type Disruption, formatObjectName } from './disruption.ts'
 import type { StepSnapshot } from './simulation.ts'
 
 /** An object that a step adds, changes or deletes. `part` is null if the object is not configuration. */
@@ -26,7 +26,7 @@ export function* listMissingState(before: StepSnapshot, after: StepSnapshot): Ge
     const errors = before.errors.filter(({ object }) => [part, null].includes(getConfigPart(object)))
     const invalid = [...new Set(errors.map(({ object }) => formatObjectName(object)))]
     const message = `The starting state has an error, so the daemons use an earlier configuration, which is unknown. ${errors[0]?.message ?? ''}`
-    yield { type: 'unknown', object: formatList(invalid), message, allowedBy: invalid }
+    yield createDisruption('unknown', formatList(invalid), message, invalid)
   }
 
   // A new Service takes nothing from the others.
@@ -34,7 +34,7 @@ export function* listMissingState(before: StepSnapshot, after: StepSnapshot): Ge
 
   for (const [kind, reason] of listMissingKinds(before, after)) {
     const message = `The starting state lacks the ${kind}, but ${reason}. Export them too, or pass --cluster.`
-    yield { type: 'unknown', object: kind, message, allowedBy: [] }
+    yield createDisruption('unknown', kind, message, [])
   }
 }
 
@@ -103,6 +103,6 @@ function* listAmbiguousServices(before: StepSnapshot, after: StepSnapshot): Gene
     if (own !== parent) continue
 
     const message = `Its manifest has no namespace, so it may be meant for ${formatList(namesakes)}. Set metadata.namespace.`
-    yield { type: 'unknown', object: key, message, allowedBy: [key] }
+    yield createDisruption('unknown', key, message)
   }
 }

@@ -12,8 +12,19 @@ import { listGivenObjects, type SimulatedCluster } from './cluster.ts'
 
 const PRUNED_KINDS: ReadonlySet<string> = new Set(CONFIG_RESOURCES.map(({ kind }) => kind))
 
-/** Returns the keys of the objects that match `selector`, and that Argo CD or Flux would delete to match `files`. */
+/** Returns the keys of the objects that `--prune` deletes. */
 export function listPrunedKeys(cluster: SimulatedCluster, files: ManifestObjects, selector: Selector): string[] {
+  return listOmittedObjects(cluster, files, selector).flatMap((object) =>
+    PRUNED_KINDS.has(object.kind) ? getObjectKey(object) : [],
+  )
+}
+
+/** Returns the objects that match `selector`, that `files` lack, and that nothing protects from Argo CD or Flux. */
+export function listOmittedObjects(
+  cluster: SimulatedCluster,
+  files: ManifestObjects,
+  selector: Selector,
+): KubeObject[] {
   // An object whose manifest has an error is still in the files.
   const refs = [...files.entries.map(({ ref }) => ref), ...files.problems.map(({ object }) => object)]
   const keptKeys = new Set(refs.map(getObjectRefKey))
@@ -26,10 +37,8 @@ export function listPrunedKeys(cluster: SimulatedCluster, files: ManifestObjects
   }
 
   return [...listGivenObjects(cluster), ...cluster.partialObjects.values()]
-    .filter(({ kind, metadata }) => PRUNED_KINDS.has(kind) && matchesSelector(selector, metadata.labels))
+    .filter((object) => !keptKeys.has(getObjectKey(object)) && matchesSelector(selector, object.metadata.labels))
     .filter((object) => !isManagedByController(object) && !belongsToOtherRelease(object) && !optsOutOfPruning(object))
-    .map(getObjectKey)
-    .filter((key) => !keptKeys.has(key))
 }
 
 /** Returns the Helm release of an object, '' if it does not name one, or null if Helm does not manage the object. */

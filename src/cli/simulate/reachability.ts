@@ -10,28 +10,34 @@ import type { StepSnapshot } from './simulation.ts'
 /** Maps each router that has a route, by its address or interface and its VRF, to a BGPPeer that sends the route. */
 type PeersByRouter = Map<string, string>
 
+/** Each Service with the policy Local gets an index of its own, and must not pay for all BGPPeers. */
+const ROUTERS_BY_STEP = new WeakMap<StepSnapshot, ReadonlyMap<string, string>>()
+
+function mapPeersToRouters({ model }: StepSnapshot): ReadonlyMap<string, string> {
+  return new Map(
+    model?.peers.map(({ name, address, interface: link, vrf }) => [
+      name,
+      `${address ? formatIp(address) : link} ${vrf}`,
+    ]),
+  )
+}
+
 export class Reachability {
   readonly #layer2 = new Map<string, L2AnnouncementRow>()
   readonly #routersByPrefix = new Map<string, PeersByRouter>()
   readonly #prefixLengths = new Set<number>()
 
-  /** Indexes the announcements of `services`. `downSessions` has the sessions that carry no routes, as `NODE BGPPEER`. */
-  constructor(
-    { model, announcements }: StepSnapshot,
-    services: Iterable<SimulatedService>,
-    downSessions: ReadonlySet<string>,
-  ) {
-    const routersByPeer = new Map<string, string>()
-    for (const { name, address, interface: link, vrf } of model?.peers ?? []) {
-      routersByPeer.set(name, `${address ? formatIp(address) : link} ${vrf}`)
-    }
+  /** Indexes the announcements of `services`, which are by default all of the step. */
+  constructor(step: StepSnapshot, services: Iterable<SimulatedService> = step.services.values()) {
+    const { announcements, settings } = step
+    const routersByPeer = ROUTERS_BY_STEP.getOrInsertComputed(step, mapPeersToRouters)
 
     for (const assigned of services) {
       const { l2, bgp } = announcements.getPaths(assigned)
       for (const row of l2) this.#layer2.set(row.ip, row)
 
       const sent = bgp.flatMap(({ nodes, routes }) =>
-        routes.filter(({ peer }) => nodes.some((node) => !downSessions.has(`${node} ${peer}`))),
+        routes.filter(({ peer }) => nodes.some((node) => !settings.downSessions?.has(`${node} ${peer}`))),
       )
       for (const { peer, prefix } of sent) {
         this.#routersByPrefix.getOrInsertComputed(prefix, () => new Map()).set(routersByPeer.get(peer) ?? peer, peer)

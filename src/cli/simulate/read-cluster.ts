@@ -2,6 +2,7 @@
 /** Implements `simulate --cluster`, which takes the starting state and the daemons' flags from a cluster. */
 
 import { CONTROLLER_REPORT_CONFIG_MAP } from '../../cluster-state/controller-report.ts'
+import { parseLayer2Interfaces } from '../../cluster-state/responses/explain-interfaces.ts'
 import { parseStandings } from '../../findings/speaker-standing.ts'
 import { ignoreNotFound } from '../../kube/api.ts'
 import {
@@ -15,20 +16,21 @@ import { getObject, listObjects } from '../../kube/objects.ts'
 import type { Clock } from '../../lib/clock.ts'
 import { OperationalError } from '../../lib/errors.ts'
 import { getObjectKey, toObjectRef } from '../../lib/kube-object.ts'
-import type { ManifestObjects } from '../../manifests/merge-objects.ts'
+import { type ManifestObjects, mergeManifestFiles } from '../../manifests/merge-objects.ts'
 import { parseConfigurationState } from '../../model/configuration-state.ts'
+import { MAX_REPORTED_INTERFACES } from '../../model/node/node-network.ts'
 import { readLiveObjects, toValidObjects } from '../check/read-live-objects.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import type { SimulateFlags } from './arguments.ts'
 import type { Assumption } from './assumptions.ts'
+import type { SpeakerReports } from './simulation.ts'
 
 export type LiveState = Readonly<{
   objects: ManifestObjects
   namespace: string
   /** The flags of `simulate` that describe this installation. */
   flags: Partial<SimulateFlags>
-  /** The BGP sessions that are not established, each as `NODE BGPPEER`. */
-  downSessions: ReadonlySet<string>
+  reports: SpeakerReports
   assumptions: readonly Assumption[]
 }>
 
@@ -66,25 +68,27 @@ export async function readLiveState(cluster: Cluster, clock: Clock): Promise<Liv
   const [standing] = parseStandings(speakerStates).values()
   const ignoreExcludeLabel = standing?.ignoreExcludeLabel ?? null
 
+  // An older speaker reports no interface if it has only one, and a full list may be truncated.
+  const interfaces = speakerStates
+    .map((state) => ({ node: state.node, ...parseLayer2Interfaces(state) }))
+    .filter(({ names }) => names.length > 0 && names.length < MAX_REPORTED_INTERFACES)
+
   const down = (sessions ?? []).filter(({ status }) => status?.bgpStatus !== 'Established')
   const entries = objects.map((object) => ({ key: getObjectKey(object), ref: toObjectRef(object), object }))
   return {
-    objects: {
-      entries,
-      problems: [],
-      ignored: new Map(),
-      embeddedAnnotations: [],
-      locate: (problem) => problem,
-      getLine: () => undefined,
-    },
+    objects: { ...mergeManifestFiles([]), entries },
     namespace,
     flags: {
       lbClass: classes ?? [],
       compatibility: compatibility ?? [],
+      interfaces: interfaces.map(({ node, names }) => `${node}=${names.join()}`),
       ...(speakerStates.length > 0 && { speakers: speakerStates.map(({ node }) => node) }),
       ...(ignoreExcludeLabel !== null && { ignoreExcludeLb: `${ignoreExcludeLabel}` }),
     },
-    downSessions: new Set(down.map(({ status }) => `${status?.node} ${status?.bgpPeer}`)),
+    reports: {
+      downSessions: new Set(down.map(({ status }) => `${status?.node} ${status?.bgpPeer}`)),
+      interfaceNetworks: new Map(interfaces.map(({ node, networks }) => [node, networks])),
+    },
     assumptions: classes ? [] : [UNKNOWN_FLAGS],
   }
 }

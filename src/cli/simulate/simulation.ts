@@ -6,6 +6,7 @@ import { formatStaleConfigCause } from '../../daemon/stale-config-messages.ts'
 import { adoptFindingCode } from '../../findings/finding.ts'
 import type { AllocationErrorCode } from '../../ipam/allocation-error.ts'
 import type { PoolCounters } from '../../ipam/allocation-table.ts'
+import type { InterfaceNetwork } from '../../l2/interface-networks.ts'
 import { compareStrings } from '../../lib/compare.ts'
 import type { Problem } from '../../lib/config-problem.ts'
 import { getObjectKey, type KubeObject } from '../../lib/kube-object.ts'
@@ -25,6 +26,7 @@ import { listDrainedNodes } from '../../model/node/node.ts'
 import { buildAssumedSecrets } from '../../model/peer/redact-bgp-passwords.ts'
 import type { CompatibilityOptions } from '../../model/service/service.ts'
 import { formatCidr } from '../../net/prefix.ts'
+import type { PastElections } from '../../plan/l2-election.ts'
 import {
   assumeMetadata,
   DEFAULT_ELECTION_RULES,
@@ -65,7 +67,16 @@ export type SimulationStep = Readonly<{
   prune?: Selector | null
 }>
 
+/** What only the speakers of a cluster can tell. */
+export type SpeakerReports = Readonly<{
+  /** The BGP sessions that are known to be down, each as `NODE BGPPEER`. */
+  downSessions?: ReadonlySet<string>
+  /** The networks of each node's interfaces. */
+  interfaceNetworks?: ReadonlyMap<string, readonly InterfaceNetwork[]>
+}>
+
 export type SimulationSettings = Omit<SimulateArguments, 'steps' | 'output' | 'gate' | 'namespace'> &
+  SpeakerReports &
   Readonly<{
     namespace: string
     features: readonly CliFeature[]
@@ -74,8 +85,6 @@ export type SimulationSettings = Omit<SimulateArguments, 'steps' | 'output' | 'g
      * endpoints are assumed to exist, because a Service that is not announced has nothing to lose.
      */
     isGate?: boolean
-    /** The BGP sessions that are known to be down, each as `NODE BGPPEER`. */
-    downSessions?: ReadonlySet<string>
   }>
 
 /**
@@ -85,7 +94,8 @@ export type SimulationSettings = Omit<SimulateArguments, 'steps' | 'output' | 'g
 export type StepSnapshot = Readonly<{
   services: ReadonlyMap<string, SimulatedService>
   announcements: AnnouncementSimulator
-  isFirst: boolean
+  step: SimulationStep
+  settings: SimulationSettings
   cluster: SimulatedCluster
   /** The objects of `cluster`, and those that the simulation assumes. */
   objects: readonly KubeObject[]
@@ -133,6 +143,7 @@ export function simulate(steps: readonly SimulationStep[], settings: SimulationS
   let configErrors: readonly Problem[] = []
   let featureProblems: readonly Problem[] = []
   const deletedKeys = new Set<string>()
+  const pastElections: PastElections = new Map()
 
   for (const step of steps) {
     const previous = snapshots.at(-1)
@@ -160,8 +171,9 @@ export function simulate(steps: readonly SimulationStep[], settings: SimulationS
 
     const problems = [...[...cluster.documentProblems.values()].flat(), ...activeConfig.problems, ...featureProblems]
     snapshots.push({
-      ...planServices(mutated, { model, assignment, settings }),
-      isFirst: !previous,
+      ...planServices(mutated, { model, assignment, settings, pastElections }),
+      step,
+      settings,
       cluster,
       objects,
       model,
@@ -272,11 +284,12 @@ type SnapshotInput = Readonly<{
   model: ConfigWithLastGoodFallback['model']
   assignment: SimulatedServicesByKey
   settings: SimulationSettings
+  pastElections: PastElections
 }>
 
 function planServices(
   cluster: SimulatedCluster,
-  { model, assignment, settings }: SnapshotInput,
+  { model, assignment, settings, pastElections }: SnapshotInput,
 ): Pick<StepSnapshot, 'services' | 'announcements'> {
   const sorted = [...assignment.values()]
     .filter(({ service }) => service.type === 'LoadBalancer')
@@ -300,6 +313,7 @@ function planServices(
     rules: { ...DEFAULT_ELECTION_RULES, prefersReady: settings.prefersReady },
     networks: new NodeSubnetIndex(settings.networks),
     ignoreExcludeLabel: settings.ignoreExcludeLabel,
+    pastElections,
   }
 
   const assumesEndpoints = settings.isGate ?? false

@@ -18,17 +18,25 @@ const Layer2Interfaces = boundedList(
   MAX_REPORTED_INTERFACES,
 )
 
+/** Returns the names of the interfaces on which a speaker can announce, and their networks. */
+export function parseLayer2Interfaces({ status }: ConfigurationState) {
+  const reported = v.parse(Layer2Interfaces, status.layer2Interfaces)
+  return {
+    names: reported.map(({ name }) => name),
+    networks: reported.flatMap(({ name, networks }) => networks.map((network) => ({ name, network }))),
+  }
+}
+
 /**
  * Returns a note for each claim that leaves out interfaces because they are not in the network of its address. `state`
  * is the report of the announcing node.
  */
 export function explainOmittedInterfaces(claims: readonly AddressClaim[], state: ConfigurationState): ExplainFact[] {
-  const reported = v.parse(Layer2Interfaces, state.status.layer2Interfaces)
-  const networks = reported.flatMap(({ name, networks: prefixes }) => prefixes.map((network) => ({ name, network })))
+  const { names, networks } = parseLayer2Interfaces(state)
 
   return claims.flatMap((claim) => {
     const selected = selectInterfaces(claim, networks)
-    const omitted = reported.flatMap(({ name }) => (isSelected(selected, name) ? [] : name))
+    const omitted = names.filter((name) => !isSelected(selected, name))
     if (claim.interfaces !== 'all' || omitted.length === 0) return []
 
     const text = `does not announce ${claim.ip} on ${formatList(omitted)}, where the node is not in the network of that address. If clients are there, set spec.interfaces of the L2Advertisement`

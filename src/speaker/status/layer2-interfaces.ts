@@ -13,12 +13,11 @@ import { formatCidr } from '../../net/prefix.ts'
 const CNI_INTERFACE_PATTERN = /cali|cilium|genev|vxlan|ovn|ovs/
 
 /**
- * Builds `status.layer2Interfaces`, from which `explain` tells where an address is not announced. `links` are those that
- * are not excluded. The list is empty if the node has fewer than two usable interfaces.
+ * Builds `status.layer2Interfaces`, from which `explain` and `simulate --cluster` tell where an address is announced.
+ * `links` are those that are not excluded.
  */
 export function buildLayer2InterfacesStatus(links: Iterable<Link>, networks: readonly InterfaceNetwork[]) {
   const usable = [...links].filter((link) => supportsArp(link) && !link.isHostOnly)
-  if (usable.length < 2) return []
 
   return usable.slice(0, MAX_REPORTED_INTERFACES).map(({ name }) => {
     const prefixes = networks.flatMap((entry) => (entry.name === name ? formatCidr(entry.network) : []))
