@@ -2,7 +2,7 @@
 /** Merges the objects of several manifest files into one set, as if they were applied to one cluster. */
 import { isDeepStrictEqual } from 'node:util'
 import type { ObjectRef, Problem } from '../lib/config-problem.ts'
-import { buildObjectKey, type KubeObject } from '../lib/kube-object.ts'
+import { buildObjectKey, getObjectKey, type KubeObject, toObjectRef } from '../lib/kube-object.ts'
 import { formatPluralizedCount } from '../lib/plural.ts'
 import type { EmbeddedAnnotations } from './embedded-annotations.ts'
 import type { ExtractedObject } from './extract-objects.ts'
@@ -74,6 +74,12 @@ export function mergeManifestFiles(files: readonly ManifestFile[], selectRelevan
     },
     getLine: (file, line) => texts.get(file)?.getLine(line),
   }
+}
+
+/** Returns valid objects that come from no file in the form of manifests. */
+export function toManifestObjects(objects: readonly KubeObject[]): ManifestObjects {
+  const entries = objects.map((object) => ({ key: getObjectKey(object), ref: toObjectRef(object), object }))
+  return { ...mergeManifestFiles([]), entries }
 }
 
 /** Groups all definitions of objects in the manifest files by object key. */

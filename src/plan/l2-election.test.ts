@@ -101,7 +101,7 @@ test('the Layer 2 election keeps the order of the remaining nodes when any node 
   )
 })
 
-test('electL2OwnerNode elects the same node with and without the past elections', () => {
+test('electL2OwnerNode elects the same node with and without the past elections', async () => {
   const nodes = Array.from({ length: 8 }, (_, index) => `node-${index}`)
   const election = fc.record({
     candidates: fc.shuffledSubarray(nodes),
@@ -109,10 +109,10 @@ test('electL2OwnerNode elects the same node with and without the past elections'
     ip: fc.constantFrom('10.0.0.1', '10.0.0.2'),
   })
 
-  fc.assert(
-    fc.property(fc.array(election, { minLength: 4 }), (elections) => {
+  await fc.assert(
+    fc.property(fc.array(election, { minLength: 4 }), (history) => {
       const pastElections: PastElections = new Map()
-      for (const { candidates, drained, ip } of elections) {
+      for (const { candidates, drained, ip } of history) {
         const input = { candidates, ip, ads: [], metadata: new Map(drained.map((node) => [node, { drained: true }])) }
         assert.equal(electL2OwnerNode({ ...input, pastElections }), electL2OwnerNode(input))
       }

@@ -2,9 +2,9 @@
 /** Keeps the ciphertext or the placeholders of a Secret from being judged as a BGP password. */
 
 import type { KubeObject } from '../../lib/kube-object.ts'
-import { asRecord } from '../../lib/unstructured.ts'
 import type { ManifestEntry, ManifestFile } from '../../manifests/parse-manifest.ts'
 import { containsPlaceholder } from '../../manifests/unrelated-and-template-documents.ts'
+import { listSecretKeys } from '../../model/peer/parse-bgp-password.ts'
 import { buildPlaceholderSecret } from '../../model/peer/redact-bgp-passwords.ts'
 
 /** Matches the references that only Secrets have: `<key>` of the Argo CD Vault plugin, and `ref+…://` of vals. */
@@ -29,7 +29,7 @@ function maskEntry(entry: ManifestEntry): readonly ManifestEntry[] {
   const { metadata, type, data, stringData } = entry.object
   if (!isUnrendered([type, data, stringData])) return [entry]
 
-  const keys = Object.keys({ ...asRecord(data), ...asRecord(stringData) })
+  const keys = listSecretKeys(entry.object)
   if (keys.length === 0 || isUnrendered(keys)) return []
 
   const isTypeKnown = type !== undefined && !isUnrendered([type])

@@ -15,7 +15,7 @@ import {
 import { parseSimulateArgs } from '../../../test/framework/run-simulate.ts'
 import { RESERVATION_ANNOTATION } from '../../model/pool/reservation.ts'
 import { runCheck } from '../check/main.ts'
-import type { Assumption } from './assumptions.ts'
+import type { Assumption } from './disruption.ts'
 import { runSimulate } from './main.ts'
 
 const directory = mkdtempSync(join(tmpdir(), 'metallb-assumptions-'))

@@ -15,9 +15,7 @@ import { hasIpv6Pool, type SimulatedService } from './allocation.ts'
 import type { AnnouncementSimulator } from './announcements.ts'
 import type { SimulateArguments } from './arguments.ts'
 import { hasNodes, listGivenObjects, type SimulatedCluster } from './cluster.ts'
-
-/** `code` is stable, and `message` says what was assumed and how to supply the fact. */
-export type Assumption = Readonly<{ code: string; message: string }>
+import type { Assumption } from './disruption.ts'
 
 export type AssumptionInput = Readonly<{
   cluster: SimulatedCluster

@@ -2,7 +2,6 @@
 /** Defines what `simulate --fail-on disruption` reports. */
 
 import type { ObjectRef } from '../../lib/config-problem.ts'
-import type { Assumption } from './assumptions.ts'
 
 /** The types of disruptions with their headings, the worst first. `unknown` means that the input does not tell. */
 export const DISRUPTION_TITLES = {
@@ -24,6 +23,9 @@ export type Disruption = Readonly<{
   /** The values of --allow, any of which accepts this disruption. */
   allowedBy: readonly string[]
 }>
+
+/** `code` is stable, and `message` says what was assumed and how to supply the fact. */
+export type Assumption = Readonly<{ code: string; message: string }>
 
 /** What a rule of the gate finds: a disruption, or an assumption under which there is none. */
 export type Judgement = Disruption | Assumption

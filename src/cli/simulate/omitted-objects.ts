@@ -5,9 +5,9 @@
  */
 
 import { getObjectKey, type KubeObject } from '../../lib/kube-object.ts'
-import { asRecord } from '../../lib/unstructured.ts'
 import { formatList } from '../../model/message-format.ts'
 import { listPasswordSecretKeys } from '../../model/peer/bgp-passwords-secret.ts'
+import { listSecretKeys } from '../../model/peer/parse-bgp-password.ts'
 import { createDisruption, type Judgement } from './disruption.ts'
 import { listOmittedObjects } from './prune.ts'
 import { buildServiceDisruption } from './service-disruptions.ts'
@@ -47,7 +47,7 @@ export function* judgeOmittedObjects(before: StepSnapshot, after: StepSnapshot):
     if (!needed || keys.has(getObjectKey(secret))) continue
 
     const object = `Secret/${secret.metadata.name}`
-    const renamed = unused.find((other) => needed.isSubsetOf(listKeys(other)))?.metadata.name
+    const renamed = unused.find((other) => needed.isSubsetOf(new Set(listSecretKeys(other))))?.metadata.name
     if (deleted.has(secret)) {
       yield createDisruption('secret', object, cause)
     } else if (renamed) {
@@ -71,8 +71,4 @@ function findSource({ metadata: { labels, annotations, ownerReferences } }: Kube
   const flux = labels['kustomize.toolkit.fluxcd.io/name']
   if (flux) return `${labels['kustomize.toolkit.fluxcd.io/namespace']}/${flux}`
   return annotations['argocd.argoproj.io/tracking-id']?.split(':')[0] ?? labels['app.kubernetes.io/instance']
-}
-
-function listKeys({ data, stringData }: KubeObject): ReadonlySet<string> {
-  return new Set(Object.keys({ ...asRecord(data), ...asRecord(stringData) }))
 }

@@ -121,6 +121,7 @@ for (const { name, owners, expected } of [
   })
 }
 
+const buildLayer2 = (interfaces: readonly string[]) => buildMetallbObject('L2Advertisement', 'lan', { interfaces })
 const ETH0 = { name: 'eth0', networks: ['198.51.100.0/24'] }
 const ETH1 = { name: 'eth1', networks: ['203.0.113.0/24'] }
 const WLAN0 = { ...ETH0, name: 'wlan0' }
@@ -141,7 +142,6 @@ for (const { name, reported, old, updated, status, isAssumed = false } of INTERF
   test(`simulate --cluster judges the interfaces of an L2Advertisement, and exits with ${status} for ${name}`, async () => {
     const context = createCluster()
     const { api } = context.cluster
-    const buildLayer2 = (interfaces: readonly string[]) => buildMetallbObject('L2Advertisement', 'lan', { interfaces })
     const metadata = { name: 'speaker-a', namespace }
     api.put(resources.CONFIGURATION_STATES, { metadata, status: { layer2Interfaces: reported } })
     api.put(resources.L2_ADVERTISEMENTS, buildLayer2(old))

@@ -15,14 +15,13 @@ import {
 import { getObject, listObjects } from '../../kube/objects.ts'
 import type { Clock } from '../../lib/clock.ts'
 import { OperationalError } from '../../lib/errors.ts'
-import { getObjectKey, toObjectRef } from '../../lib/kube-object.ts'
-import { type ManifestObjects, mergeManifestFiles } from '../../manifests/merge-objects.ts'
+import { type ManifestObjects, toManifestObjects } from '../../manifests/merge-objects.ts'
 import { parseConfigurationState } from '../../model/configuration-state.ts'
 import { MAX_REPORTED_INTERFACES } from '../../model/node/node-network.ts'
 import { readLiveObjects, toValidObjects } from '../check/read-live-objects.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import type { SimulateFlags } from './arguments.ts'
-import type { Assumption } from './assumptions.ts'
+import type { Assumption } from './disruption.ts'
 import type { SpeakerReports } from './simulation.ts'
 
 export type LiveState = Readonly<{
@@ -74,9 +73,8 @@ export async function readLiveState(cluster: Cluster, clock: Clock): Promise<Liv
     .filter(({ names }) => names.length > 0 && names.length < MAX_REPORTED_INTERFACES)
 
   const down = (sessions ?? []).filter(({ status }) => status?.bgpStatus !== 'Established')
-  const entries = objects.map((object) => ({ key: getObjectKey(object), ref: toObjectRef(object), object }))
   return {
-    objects: { ...mergeManifestFiles([]), entries },
+    objects: toManifestObjects(objects),
     namespace,
     flags: {
       lbClass: classes ?? [],

@@ -42,7 +42,8 @@ export function* renderSimulationJson(result: SimulationResult, verdict: Verdict
 }
 
 /** Yields the changes of sessions, with the nodes whose sessions are interrupted, and then those of Services. */
-function* listChanges({ before, snapshot, namespace }: SimulationResult): Generator<object> {
+function* listChanges({ before, snapshot }: SimulationResult): Generator<object> {
+  const { namespace } = snapshot.settings
   for (const { peer, effect, nodes, fields } of snapshot.sessionChanges) {
     yield { namespace, name: peer, what: 'session', before: nodes, after: effect === 'reset' ? nodes : [], fields }
   }

@@ -25,7 +25,7 @@ const MAX_INT64 = 2n ** 63n - 1n
 
 /** Yields the simulation result as human-readable tables, one section at a time. */
 export function* renderSimulationTable(result: SimulationResult, verdict: Verdict | null): Generator<string> {
-  const { problems, held: unappliedConfigParts, snapshot, before, pools, ignored, assumptions } = result
+  const { problems, snapshot, before, pools, ignored, assumptions } = result
 
   // These rows are slow to build. They are built first, because any output ends the progress line on a terminal.
   const serviceRows = [...snapshot.services.values()].flatMap((assigned) =>
@@ -38,9 +38,7 @@ export function* renderSimulationTable(result: SimulationResult, verdict: Verdic
   }
 
   if (problems.length > 0) yield `PROBLEMS\n${problems.map(formatProblem).join('')}\n`
-  if (unappliedConfigParts.length > 0) {
-    yield formatMessageSection('NOT APPLIED', buildStaleConfigWarnings(unappliedConfigParts))
-  }
+  if (snapshot.held.length > 0) yield formatMessageSection('NOT APPLIED', buildStaleConfigWarnings(snapshot.held))
 
   yield formatTableSection('SERVICES', ['SERVICE', 'ADDRESS', 'POOL', 'ANNOUNCED'], serviceRows)
 

@@ -43,7 +43,7 @@ import { findUnrenderedTemplateKinds, mayReferToUnrenderedTemplate } from '../un
 import { AllocationSimulator, type SimulatedService, type SimulatedServicesByKey } from './allocation.ts'
 import { AnnouncementSimulator } from './announcements.ts'
 import type { ObjectDeletion, SimulateArguments } from './arguments.ts'
-import { type Assumption, listAssumptions } from './assumptions.ts'
+import { listAssumptions } from './assumptions.ts'
 import {
   addProblemSourcePosition,
   applyManifests,
@@ -58,6 +58,7 @@ import {
   removeObjects,
   type SimulatedCluster,
 } from './cluster.ts'
+import type { Assumption } from './disruption.ts'
 import { listPrunedKeys } from './prune.ts'
 
 /** With `prune`, the step deletes the objects that match this selector and are not among its own. */
@@ -101,6 +102,7 @@ export type StepSnapshot = Readonly<{
   objects: readonly KubeObject[]
   /** The configuration in effect, or null if the pools have never been valid. */
   model: ConfigModel | null
+  /** The parts of the configuration that were not applied because of errors. */
   held: readonly StaleConfigPart[]
   errors: readonly Problem[]
   /** The BGP sessions that this step has reset or ended. */
@@ -111,16 +113,12 @@ export type SimulationResult = Readonly<{
   problems: readonly Problem[]
   /** True if the configuration of the last step has no errors. */
   configured: boolean
-  /** The parts of the configuration that were not applied because of errors. */
-  held: readonly StaleConfigPart[]
   /** State after the last step. */
   snapshot: StepSnapshot
   /** State after the previous step, or null if there was only one step. */
   before: StepSnapshot | null
   /** State after each step. */
   snapshots: readonly StepSnapshot[]
-  /** Namespace of the configuration. */
-  namespace: string
   pools: readonly PoolCounters[]
   ignored: ReadonlyMap<string, number>
   assumptions: readonly Assumption[]
@@ -209,11 +207,9 @@ export function simulate(steps: readonly SimulationStep[], settings: SimulationS
   return {
     problems,
     configured,
-    held: activeConfig.staleParts,
     snapshot,
     before,
     snapshots,
-    namespace: settings.namespace,
     pools: allocator.getPoolCounters(),
     ignored: cluster.ignored,
     assumptions,

@@ -7,8 +7,14 @@ import { getProblemKey } from '../../lib/kube-object.ts'
 import { formatPluralizedCount, pluralize } from '../../lib/plural.ts'
 import { formatList, formatNamedList } from '../../model/message-format.ts'
 import { EXIT_CODE } from '../exit-codes-and-output.ts'
-import type { Assumption } from './assumptions.ts'
-import { createDisruption, DISRUPTION_TITLES, type Disruption, formatObjectName, type Judgement } from './disruption.ts'
+import {
+  type Assumption,
+  createDisruption,
+  DISRUPTION_TITLES,
+  type Disruption,
+  formatObjectName,
+  type Judgement,
+} from './disruption.ts'
 import { listMissingState } from './missing-state.ts'
 import { judgeOmittedObjects } from './omitted-objects.ts'
 import { judgePoolMoves, judgeStartingAddresses, listServiceDisruptions } from './service-disruptions.ts'

@@ -10,6 +10,11 @@ const PASSWORD_SECRET_TYPES: ReadonlySet<unknown> = new Set(['kubernetes.io/basi
 export const DEFAULT_PASSWORD_SECRET_KEY = 'password'
 const BASE64 = /^[A-Za-z0-9+/]*={0,2}$/
 
+/** Returns the keys of a Secret's `data` and `stringData`. */
+export function listSecretKeys({ data, stringData }: KubeObject): string[] {
+  return Object.keys({ ...asRecord(data), ...asRecord(stringData) })
+}
+
 /** Returns whether a Secret of this type may hold a BGP password. */
 export function isPasswordSecretType(type: unknown = 'Opaque'): boolean {
   return PASSWORD_SECRET_TYPES.has(type)
@@ -86,7 +91,7 @@ function readKey(secret: KubeObject, key: string): PasswordResult {
 
   const value = getNestedField(secret.data, key)
   if (value === undefined) {
-    const keys = Object.keys({ ...asRecord(secret.stringData), ...asRecord(secret.data) }).toSorted()
+    const keys = listSecretKeys(secret).toSorted()
     const others = keys.length === 0 ? 'It is empty.' : `It has only ${formatList(keys)}.`
     return {
       ok: false,

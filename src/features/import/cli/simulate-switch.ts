@@ -7,7 +7,8 @@ import { createUsageError } from '../../../cli/exit-codes-and-output.ts'
 import type { SimulatedService } from '../../../cli/simulate/allocation.ts'
 import { type SimulationSettings, type StepSnapshot, simulate } from '../../../cli/simulate/simulation.ts'
 import { compareStrings } from '../../../lib/compare.ts'
-import { getObjectKey, type KubeObject, toObjectRef } from '../../../lib/kube-object.ts'
+import { getObjectKey, type KubeObject } from '../../../lib/kube-object.ts'
+import { toManifestObjects } from '../../../manifests/merge-objects.ts'
 import { METALLB_KINDS, validateAgainstCrdSchema } from '../../../manifests/validate-against-crd.ts'
 import { loadConfig } from '../../../model/config/load-config.ts'
 import { EXCLUDE_FROM_LB_LABEL } from '../../../model/node/node.ts'
@@ -124,8 +125,7 @@ function runSimulation(
   settings: SwitchSettings & Readonly<{ ignoreExcludeLabel?: true }>,
 ): StepSnapshot {
   const { namespace, locate } = translation.input
-  const entries = objects.map((object) => ({ key: getObjectKey(object), ref: toObjectRef(object), object }))
-  const step = { entries, problems: [], ignored: new Map(), embeddedAnnotations: [], locate, getLine: () => undefined }
+  const step = { ...toManifestObjects(objects), locate }
   const { problems, snapshot } = simulate([{ objects: step, deletions: [] }], {
     ignoreExcludeLabel: null,
     ...settings,
