@@ -26,7 +26,7 @@ import { readRepoFile } from '../../../framework/repo-files.ts'
 import { BirdRouter } from '../../../framework/routers/bird.ts'
 import { parseSimulateArgs } from '../../../framework/run-simulate.ts'
 import { CONTROL_PLANE_ADDRESS, GuideClusterFixture } from '../guides/guide-fixture.ts'
-import { CLUSTER_ASN, NODES, ROUTER_ASN, type Tenant } from './tenant.ts'
+import { CLUSTER_ASN, NODES, ROUTER_ASN, SOURCE_LABEL, type Tenant } from './tenant.ts'
 
 const NODE_ADDRESSES = new Map<string, string>(NODES.map((node, index) => [node, `172.31.0.${11 + index}`]))
 const CLIENT = { name: 'client', mac: '02:00:00:00:01:ff', address: '198.18.0.254' }
@@ -44,7 +44,7 @@ export type Observation = Readonly<{
 }>
 
 /** The parts of the JSON output of `simulate` that the test reads. */
-type SimulateOutput = Readonly<{
+export type SimulateOutput = Readonly<{
   services: readonly Readonly<{
     namespace: string
     name: string
@@ -52,7 +52,7 @@ type SimulateOutput = Readonly<{
     l2: readonly Readonly<{ ip: string }>[]
     bgp: readonly Readonly<{ node: string; peer: string; prefix: string }>[]
   }>[]
-  disruptions: readonly Readonly<{ type: string; object: string }>[]
+  disruptions: readonly Readonly<{ type: string; object: string; allowedBy: readonly string[] }>[]
   assumptions: readonly Readonly<{ code: string }>[]
 }>
 
@@ -109,7 +109,15 @@ export class GateFixture {
   async runGate(tenant: Tenant): Promise<SimulateOutput & Readonly<{ status: number }>> {
     const file = join(this.#directory, `${tenant.name}.json`)
     writeFileSync(file, JSON.stringify({ apiVersion: 'v1', kind: 'List', items: tenant.buildManifests() }))
-    return await this.#simulate('--then', file, '--prune', '-l', `tenant=${tenant.name}`, '--fail-on', 'disruption')
+    return await this.#simulate(
+      '--then',
+      file,
+      '--prune',
+      '-l',
+      `${SOURCE_LABEL}=${tenant.name}`,
+      '--fail-on',
+      'disruption',
+    )
   }
 
   /**

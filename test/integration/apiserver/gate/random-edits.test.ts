@@ -3,7 +3,8 @@
  * Applies random edits to a running cluster, and compares the verdict of `simulate --fail-on disruption` on each with
  * what then happens to the addresses, the ARP replies, the routes and the sessions.
  *
- * In each round, every tenant makes one edit. GATE_TENANTS, GATE_ROUNDS and GATE_SEED choose another run (README.md).
+ * In each round, every tenant makes one edit. Round 0 has fixed edits.
+ * GATE_TENANTS, GATE_ROUNDS and GATE_SEED choose another run (README.md).
  */
 import '../../../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
@@ -16,8 +17,8 @@ import type { ApiClient, Manifest } from '../../../framework/apiserver/api-clien
 import { getNestedField } from '../../../framework/apiserver/nested-field.ts'
 import { buildNamespace } from '../../../framework/apiserver/object-builders.ts'
 import { createSeededRandomInt } from '../../../framework/seeded-random.ts'
-import { GateFixture, type Observation } from './gate-fixture.ts'
-import { LOCAL_SERVICE, Tenant } from './tenant.ts'
+import { GateFixture, type Observation, type SimulateOutput } from './gate-fixture.ts'
+import { FIXED_EDITS, LOCAL_SERVICE, Tenant } from './tenant.ts'
 
 const TENANTS = Number(process.env['GATE_TENANTS'] || 10)
 const ROUNDS = Number(process.env['GATE_ROUNDS'] || 2)
@@ -50,14 +51,15 @@ function hasRoute({ routes }: Observation, router: string, service: string, addr
   })
 }
 
-/** Returns what a tenant has lost between two observations, as `TYPE SERVICE` and `session ROUTER`. */
+/** Returns what a tenant has lost between two observations, as `TYPE SERVICE`, `route SERVICE ROUTER` and `session ROUTER`. */
 function listLosses({ name, routers }: Tenant, before: Observation, after: Observation): ReadonlySet<string> {
   const losses = new Set<string>()
 
-  for (const [service, address] of after.addresses) {
+  for (const service of new Set([...before.addresses.keys(), ...after.addresses.keys()])) {
     if (!service.startsWith(`${name}/`)) continue
 
     const old = before.addresses.get(service)
+    const address = after.addresses.get(service)
     if (old === undefined && address === '') losses.add(`pending Service/${service}`)
     if (old && old !== address) losses.add(`address Service/${service}`)
     if (!old || old !== address) continue
@@ -65,7 +67,7 @@ function listLosses({ name, routers }: Tenant, before: Observation, after: Obser
     if (before.answered.has(old) && !after.answered.has(old)) losses.add(`announcement Service/${service}`)
     const losesRoute = (router: string) =>
       hasRoute(before, router, service, old) && !hasRoute(after, router, service, old)
-    if (routers.some(losesRoute)) losses.add(`route Service/${service}`)
+    for (const router of routers.filter(losesRoute)) losses.add(`route Service/${service} ${router}`)
   }
 
   for (const session of before.sessions.filter(({ router }) => routers.includes(router))) {
@@ -74,14 +76,29 @@ function listLosses({ name, routers }: Tenant, before: Observation, after: Obser
   return losses
 }
 
+/** Returns the nodes whose session with a router was reset although it should not have been, or the other way round. */
+function listWrongResets(router: string, before: Observation, after: Observation, mustReset: boolean): string[] {
+  return before.sessions.flatMap((old) => {
+    const current = after.sessions.find(({ node, router: other }) => node === old.node && other === router)
+    if (old.router !== router || !current) return []
+
+    const wasReset = current.since !== old.since
+    return wasReset === mustReset ? [] : old.node
+  })
+}
+
 /** Returns the disruptions in the form of `listLosses`. `objects` are those before the edit. */
 function listPredictions(
-  disruptions: readonly { type: string; object: string }[],
+  disruptions: SimulateOutput['disruptions'],
   objects: readonly Manifest[],
 ): ReadonlySet<string> {
-  const predictions = disruptions.map(({ type, object }) => {
-    const peer = objects.find(({ kind, metadata }) => `${kind}/${metadata.name}` === object)
-    return `${type} ${type === 'session' ? String(getNestedField(peer, 'spec', 'peerAddress')) : object}`
+  const predictions = disruptions.map(({ type, object, allowedBy }) => {
+    const peer = objects.find(
+      ({ kind, metadata }) => kind === 'BGPPeer' && allowedBy.includes(`BGPPeer/${metadata.name}`),
+    )
+    const router = String(getNestedField(peer, 'spec', 'peerAddress'))
+    if (type === 'session') return `session ${router}`
+    return type === 'route' ? `route ${object} ${router}` : `${type} ${object}`
   })
   return new Set(predictions)
 }
@@ -99,33 +116,46 @@ test(`the gate predicts exactly the disruptions of ${TENANTS * ROUNDS} random ed
 
   const mismatches: string[] = []
   const outcomes: string[] = []
-  for (let round = 1; round <= ROUNDS; round++) {
+  for (let round = 0; round <= ROUNDS; round++) {
     const edits = []
-    for (const tenant of tenants) {
+    for (const [index, tenant] of tenants.entries()) {
       const old = listObjects(tenant)
-      const description = `round ${round}, ${tenant.name}, ${tenant.edit(random)}`
-      edits.push({ tenant, old, description, verdict: await fixture.runGate(tenant) })
+      const { hasBfd, openParameters } = tenant
+      const edit = round === 0 ? tenant.apply(FIXED_EDITS[index] ?? {}) : tenant.edit(random)
+      edits.push({
+        tenant,
+        old,
+        description: `round ${round}, ${tenant.name}, ${edit}`,
+        removesBfd: hasBfd && !tenant.hasBfd,
+        mustReset: tenant.openParameters !== openParameters,
+        verdict: await fixture.runGate(tenant),
+      })
     }
 
     await Promise.all(edits.map(({ tenant, old }) => sync(client, old, listObjects(tenant))))
     await sleep(MIN_SETTLE_MS)
     const after = await fixture.observeWhenSettled()
 
-    for (const { tenant, old, description, verdict } of edits) {
+    for (const { tenant, old, description, removesBfd, mustReset, verdict } of edits) {
       const losses = listLosses(tenant, before, after)
       const predictions = listPredictions(verdict.disruptions, old)
       for (const loss of losses.difference(predictions)) mismatches.push(`${description}: missed ${loss}`)
 
-      // BIRD usually resets BGP when a BFD session ends, and the gate says that it assumes so.
-      const assumesReset = verdict.assumptions.some(({ code }) => code === 'bfd')
+      // The router decides whether the end of BFD resets BGP, and the gate says that it assumes so.
+      const [router = ''] = tenant.routers
+      const assumesReset = removesBfd && verdict.assumptions.some(({ code }) => code === 'bfd')
       for (const alarm of predictions.difference(losses)) {
-        if (assumesReset && alarm.startsWith('session ')) t.diagnostic(`${description}: assumed ${alarm}`)
+        if (assumesReset && alarm === `session ${router}`) t.diagnostic(`${description}: assumed ${alarm}`)
         else mismatches.push(`${description}: false alarm ${alarm}`)
+      }
+
+      for (const node of removesBfd ? [] : listWrongResets(router, before, after, mustReset)) {
+        mismatches.push(`${description}: the session of ${node} was ${mustReset ? 'not reset' : 'reset without need'}`)
       }
 
       assert.equal(verdict.status, predictions.size > 0 ? 1 : 0, description)
       const types = new Set(losses.values().map((loss) => loss.replace(/ .*/, '')))
-      outcomes.push([...types].toSorted().join(' and ') || 'harmless')
+      if (round > 0) outcomes.push([...types].toSorted().join(' and ') || 'harmless')
     }
     before = after
   }

@@ -13,6 +13,8 @@ export const CLUSTER_ASN = 64_496
 export const ROUTER_ASN = 64_510
 /** The Service with externalTrafficPolicy Local, and the only node with its Pod. */
 export const LOCAL_SERVICE = { name: 'local', node: 'node-2' } as const
+/** The label with which Flux marks what it has applied. */
+export const SOURCE_LABEL = 'kustomize.toolkit.fluxcd.io/name'
 
 const onNode = (name: string) => [{ matchLabels: { 'kubernetes.io/hostname': name } }]
 const ONLY_WEB = [{ matchLabels: { tier: 'web' } }]
@@ -32,6 +34,7 @@ const CHOICES = {
   layer2Pools: POOL_LISTS,
   layer2Nodes: NODE_SELECTORS,
   layer2Services: [undefined, ONLY_WEB],
+  layer2Interfaces: [undefined, ['eth0'], ['eht0']],
   hasBgp: [true, false],
   bgpPools: POOL_LISTS,
   bgpNodes: NODE_SELECTORS,
@@ -48,11 +51,32 @@ const CHOICES = {
   hasBfd: [true, false],
   bfdInterval: [1000, 1200],
   webTier: ['web', 'db'],
+  hasDb: [true, false],
 } as const
 
 type Settings = { [Name in keyof typeof CHOICES]: (typeof CHOICES)[Name][number] }
 /** These settings only grow. Each step renames pool a or the first peer, or adds a Service. */
 const COUNTERS = ['poolName', 'peerName', 'extraServices']
+
+/** Sets some settings to the values at these positions in CHOICES. */
+type Edit = Partial<Record<keyof Settings, number>>
+
+/** Edits that reach the rules which a short random run would miss. Each applies to a tenant's first manifests. */
+export const FIXED_EDITS: readonly Edit[] = [
+  { holdTime: 2 },
+  { connectTime: 1, bfdInterval: 1 },
+  { routerID: 1 },
+  { dualStackAddressFamily: 1 },
+  { hasBfd: 1 },
+  // Only one router loses its routes.
+  { bgpRouters: 1 },
+  // The routes stay, but in a shorter prefix.
+  { bgpFields: 1 },
+  // The aggregate of other Services covers the Local one, but leads to a node without its Pod.
+  { bgpFields: 1, bgpNodes: 1 },
+  { layer2Interfaces: 2 },
+  { hasDb: 1 },
+]
 
 export class Tenant {
   readonly name: string
@@ -68,6 +92,27 @@ export class Tenant {
   /** The addresses of the tenant's two routers. */
   get routers(): readonly string[] {
     return [0, 1].map((router) => `172.31.0.${100 + 2 * this.#index + router}`)
+  }
+
+  /** Whether the session with the first router uses BFD. */
+  get hasBfd(): boolean {
+    return this.#settings.hasBfd
+  }
+
+  /**
+   * What the speakers must tell the first router in their OPEN message. This does not use the function that the speaker
+   * and the gate share, because a fault in it would make both agree.
+   */
+  get openParameters(): string {
+    const { holdTime, keepaliveTime, routerID, dualStackAddressFamily, enableGracefulRestart } = this.#settings
+    const effectiveHoldTime = holdTime ?? (keepaliveTime ? '60s' : '90s')
+    return JSON.stringify([effectiveHoldTime, routerID, dualStackAddressFamily, enableGracefulRestart])
+  }
+
+  /** Applies an edit, and returns a description of it. */
+  apply(edit: Edit): string {
+    for (const [name, position] of Object.entries(edit)) this.#positions.set(name, position)
+    return JSON.stringify(edit)
   }
 
   /** Changes one setting so that the manifests differ, and returns a description of the edit. */
@@ -95,19 +140,17 @@ export class Tenant {
 
   /** Returns what the tenant keeps in Git, in an order in which it can be applied. */
   buildManifests(): readonly Manifest[] {
-    const entries = Object.entries(CHOICES).map(([name, values]) => [name, values[this.#get(name)]])
-    const settings: Settings = Object.fromEntries(entries)
-
-    const config = [
+    const settings = this.#settings
+    const objects = [
       ...this.#buildPools(settings),
       ...this.#buildPeers(settings),
       ...this.#buildAdvertisements(settings),
+      ...this.#buildServices(settings),
     ]
-    const labeled = config.map((object) => ({
+    return objects.map((object) => ({
       ...object,
-      metadata: { ...object.metadata, labels: { tenant: this.name } },
+      metadata: { ...object.metadata, labels: { ...object.metadata.labels, [SOURCE_LABEL]: this.name } },
     }))
-    return [...labeled, ...this.#buildServices(settings)]
   }
 
   /** Returns the EndpointSlices of the tenant's Services, which are not in Git. */
@@ -117,6 +160,11 @@ export class Tenant {
       const slice = buildEndpointSlice(name, name === LOCAL_SERVICE.name ? [LOCAL_SERVICE.node] : NODES)
       return { ...slice, metadata: { ...slice.metadata, namespace: this.name } }
     })
+  }
+
+  get #settings(): Settings {
+    const entries = Object.entries(CHOICES).map(([name, values]) => [name, values[this.#get(name)]])
+    return Object.fromEntries(entries)
   }
 
   #get(setting: string): number {
@@ -186,6 +234,7 @@ export class Tenant {
       ipAddressPools: settings.layer2Pools.map((pool) => this.#getPoolName(pool)),
       nodeSelectors: settings.layer2Nodes,
       serviceSelectors: settings.layer2Services,
+      interfaces: settings.layer2Interfaces,
     })
     const bgp = buildMetallbObject('BGPAdvertisement', this.name, {
       ipAddressPools: settings.bgpPools.map((pool) => this.#getPoolName(pool)),
@@ -196,7 +245,7 @@ export class Tenant {
     return [...(settings.hasLayer2 ? [layer2] : []), ...(settings.hasBgp ? [bgp] : [])]
   }
 
-  #buildServices({ webTier }: Settings): readonly Manifest[] {
+  #buildServices({ webTier, hasDb }: Settings): readonly Manifest[] {
     const build = (name: string, tier: string, fields = {}) =>
       buildService(name, fields, { namespace: this.name, labels: { tier } })
 
@@ -207,7 +256,7 @@ export class Tenant {
     })
     return [
       build('web', webTier),
-      build('db', 'db'),
+      ...(hasDb ? [build('db', 'db')] : []),
       build(LOCAL_SERVICE.name, 'web', { externalTrafficPolicy: 'Local' }),
       ...extra,
     ]
