@@ -30,6 +30,10 @@ export class FairQueue<Item> {
     return this.#tenants.get(tenant)?.size ?? 0
   }
 
+  has(tenant: string, item: Item): boolean {
+    return this.#tenants.get(tenant)?.has(item) === true
+  }
+
   /** Enqueues an item. An item that is already queued keeps its position. */
   add(tenant: string, item: Item): void {
     const items = this.#tenants.get(tenant) ?? new Set<Item>()

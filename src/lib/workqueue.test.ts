@@ -104,6 +104,18 @@ test('WorkQueue serves namespaces round-robin and an expedited key first', async
   assert.deepEqual(order, ['a/1', 'a/5', 'a/2', 'b/1', 'a/3', 'b/2', 'a/4'])
 })
 
+test('WorkQueue gives every second turn to the preferred keys, and serves their namespaces round-robin', async () => {
+  const order: string[] = []
+  const { queue } = createQueue(async (key) => void order.push(key), 1)
+  for (const key of ['a/1', 'a/2', 'a/3', 'a/4', 'a/5', 'a/6', 'a/7', 'b/1', 'b/2']) queue.add(key)
+  for (const key of ['a/1', 'a/5', 'a/6', 'a/7', 'b/2', 'c/1']) queue.setPreferred(key, true)
+  queue.setPreferred('a/5', false)
+  queue.add('a/6')
+
+  await queue.idle()
+  assert.deepEqual(order, ['a/1', 'a/6', 'a/2', 'b/2', 'b/1', 'a/7', 'a/3', 'a/4', 'a/5'])
+})
+
 test('WorkQueue resolves a pending idle() after close, once the work in progress has ended', async (context) => {
   const work = Promise.withResolvers<void>()
   const { queue } = createQueue(() => work.promise, 1)

@@ -42,6 +42,9 @@ export class WorkQueue {
   readonly #ready = new FairQueue<string>()
   /** Keys that are processed before all others. */
   readonly #expedited = new Set<string>()
+  /** Keys that pass the backlog in `#ready`. They get every second turn. */
+  readonly #preferred = new FairQueue<string>()
+  #isPreferredTurn = false
   readonly #processing = new Set<string>()
   /** Keys that were added again while being processed, mapped to the priority with which they will be queued. */
   readonly #requeued = new Map<string, 'normal' | 'expedited'>()
@@ -58,7 +61,7 @@ export class WorkQueue {
   add(key: string): void {
     if (this.#processing.has(key)) {
       if (!this.#requeued.has(key)) this.#requeued.set(key, 'normal')
-    } else if (!this.#expedited.has(key)) {
+    } else if (!this.#expedited.has(key) && !this.#preferred.has(getTenantOfKey(key), key)) {
       this.#ready.add(getTenantOfKey(key), key)
     }
 
@@ -97,7 +100,17 @@ export class WorkQueue {
     if (wasQueued) this.#expedited.add(key)
   }
 
-  /** Returns the number of queued keys that belong to the same tenant as `key`. */
+  /**
+   * Lets a queued key pass the backlog of other keys, or ends that. Unlike `expedite`, this is safe for keys that a
+   * tenant controls: preferred keys are served round-robin too, and leave half of the turns to the others.
+   */
+  setPreferred(key: string, isPreferred: boolean): void {
+    const [from, to] = isPreferred ? [this.#ready, this.#preferred] : [this.#preferred, this.#ready]
+    const wasQueued = from.delete(getTenantOfKey(key), key)
+    if (wasQueued) to.add(getTenantOfKey(key), key)
+  }
+
+  /** Returns the number of queued keys that belong to the same tenant as `key`, without the preferred ones. */
   countQueued(key: string): number {
     return this.#ready.count(getTenantOfKey(key))
   }
@@ -123,7 +136,7 @@ export class WorkQueue {
   #isIdle(): boolean {
     if (this.#processing.size > 0) return false
     if (this.#closed) return true
-    return this.#ready.isEmpty && this.#expedited.size === 0 && this.#failures.size === 0
+    return this.#ready.isEmpty && this.#preferred.isEmpty && this.#expedited.size === 0 && this.#failures.size === 0
   }
 
   #startWorkers(): void {
@@ -139,10 +152,13 @@ export class WorkQueue {
   /** Removes and returns the next key to process, or undefined if no key is queued. Expedited keys come first. */
   #dequeue(): string | undefined {
     const [expeditedKey] = this.#expedited
-    if (expeditedKey === undefined) return this.#ready.take()
+    if (expeditedKey !== undefined) {
+      this.#expedited.delete(expeditedKey)
+      return expeditedKey
+    }
 
-    this.#expedited.delete(expeditedKey)
-    return expeditedKey
+    this.#isPreferredTurn = !this.#preferred.isEmpty && (!this.#isPreferredTurn || this.#ready.isEmpty)
+    return (this.#isPreferredTurn ? this.#preferred : this.#ready).take()
   }
 
   async #run(key: string): Promise<void> {

@@ -29,6 +29,7 @@ function createFixture(
     clock,
     log: createLog('info', (line) => lines.push(line)),
     onBegin: (service) => begun.push(service),
+    writeEvent: async () => {},
   })
   for (const [service, status] of Object.entries(desired)) statuses.set(service, status)
   objects.watch((event) => statuses.onEvent(event))

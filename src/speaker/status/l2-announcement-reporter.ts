@@ -105,15 +105,15 @@ export class L2AnnouncementReporter {
   }
 
   /** Emits `nodeAssigned` for a Service that this node announces and that no earlier process on this node announced. */
-  onAnnouncementStart(key: string): void {
-    const { node, event } = this.#options
+  onAnnouncementStart(key: string, emit = this.#options.event): void {
+    const { node } = this.#options
     const announced = this.#services.get(key)
     if (!announced) return
 
     const last = this.#moves.get(key)
     const move = last?.isReported ? undefined : last?.move
     if (last) last.isReported = true
-    event(buildNodeAssignedEvent(key, announced.uid, { node, protocol: 'layer2', move }))
+    emit(buildNodeAssignedEvent(key, announced.uid, { node, protocol: 'layer2', move }))
   }
 
   /** Records the addresses that this node should answer for, sets the status, and emits Events for what has changed. */

@@ -31,6 +31,7 @@ function createFixture(
     clock,
     log: createLog('info', (line) => lines.push(line)),
     onBegin: (service) => begun.push(service),
+    writeEvent: async () => {},
   })
   for (const service of wanted) statuses.set(service, ALL)
   objects.watch((event) => statuses.onEvent(event))

@@ -11,10 +11,17 @@
  * When the node stops announcing, it lists the objects of other nodes again, and deletes those that were written before
  * its own last write. The node that wrote a deleted object may have been announcing all along. That node then writes
  * its object and its Event again, so that the newest object and the newest Event name the real owner.
+ *
+ * The writes of a mass move take minutes. A first announcement passes them, and their Events follow their statuses.
  */
 import type { Clock } from '../../lib/clock.ts'
 import { OperationalError } from '../../lib/errors.ts'
-import { compareResourceVersions, type KubeObject, type ObjectWatchEvent } from '../../lib/kube-object.ts'
+import {
+  compareResourceVersions,
+  type EventWrite,
+  type KubeObject,
+  type ObjectWatchEvent,
+} from '../../lib/kube-object.ts'
 import type { Log } from '../../lib/log.ts'
 import { WorkQueue } from '../../lib/workqueue.ts'
 import { DRAIN_OVERLAP_MS } from '../standing/drain.ts'
@@ -45,8 +52,13 @@ export type ServiceStatusReconcilerOptions<Content> = Readonly<{
   rateLimiter: Pick<ClusterRateLimiter, 'waitForSlot'>
   clock: Clock
   log: Log
-  /** Called when this node starts announcing a Service that no earlier process on this node announced. */
-  onBegin(service: string): void
+  /**
+   * Called when this node starts announcing a Service that no earlier process on this node announced. If `postpone` is
+   * given, it must get the Event in place of the usual queue.
+   */
+  onBegin(service: string, postpone?: (event: EventWrite) => void): void
+  /** Writes a postponed Event at once. Throws KubeError on failure. */
+  writeEvent(event: EventWrite): Promise<void>
 }>
 
 const WORKERS = 8
@@ -69,6 +81,8 @@ const ALL_LOOKUPS_KEY = 'all'
 const PREVIOUS_OWNER_GRACE_MS = DRAIN_OVERLAP_MS + 500
 /** Maximum number of Services that are looked up individually. Above it, all objects are listed at once. */
 const MAX_INDIVIDUAL_LOOKUPS = 4
+/** Number of moves without an object from which on their Events are postponed. */
+const MIN_MASS_MOVE_SERVICES = 100
 
 /** Creates, updates and deletes this node's ServiceL2Status or ServiceBGPStatus objects. */
 export class ServiceStatusReconciler<Answer> {
@@ -78,6 +92,10 @@ export class ServiceStatusReconciler<Answer> {
   readonly #known = new Map<string, readonly ServiceStatusObject<Answer>[]>()
   /** The names of the objects that must be replaced by new ones. */
   readonly #outdated = new Set<string>()
+  /** Services that have moved to this node, and have no new object yet. */
+  readonly #moved = new Set<string>()
+  /** The Events of a mass move by Service key. Each waits for its Service's next turn in the queue. */
+  readonly #postponedEvents = new Map<string, EventWrite>()
   readonly #queue: WorkQueue
   /** Services for which the objects of other nodes still have to be listed, with the earliest monotonic time for it. */
   readonly #pendingLookups = new Map<string, number>()
@@ -130,7 +148,11 @@ export class ServiceStatusReconciler<Answer> {
 
   /** Sets the desired status content for a Service, or null if this node does not announce it. */
   set(service: string, content: Answer | null): void {
+    const isNewOwner = content !== null && this.#options.statusKind.isOnePerService && !this.#desired.has(service)
+
     if (content === null) {
+      this.#moved.delete(service)
+
       // Most Services on most nodes have neither a desired status nor an object, so there is nothing to do.
       const wasDesired = this.#desired.delete(service)
       if (!wasDesired && !this.#known.has(service)) return
@@ -141,13 +163,14 @@ export class ServiceStatusReconciler<Answer> {
       }
     } else {
       // A new owner looks for an object that the previous owner may have left behind.
-      const isNewOwner = this.#options.statusKind.isOnePerService && !this.#desired.has(service)
       if (isNewOwner) this.#scheduleLookup(service, PREVIOUS_OWNER_GRACE_MS)
 
       this.#desired.set(service, this.#interner.intern(content))
     }
 
     if (this.#isStarted) this.#queue.add(service)
+    // This counts as a first announcement unless `recreate` follows.
+    if (isNewOwner) this.#queue.setPreferred(service, true)
   }
 
   /**
@@ -158,6 +181,8 @@ export class ServiceStatusReconciler<Answer> {
     if (!this.#desired.has(service)) return
 
     for (const { name } of this.#known.get(service) ?? []) this.#outdated.add(name)
+    this.#moved.add(service)
+    this.#queue.setPreferred(service, false)
     if (this.#isStarted) this.#queue.add(service)
   }
 
@@ -253,6 +278,8 @@ export class ServiceStatusReconciler<Answer> {
    */
   async #sync(service: string): Promise<void> {
     const { statusKind, log, rateLimiter } = this.#options
+    const dueEvent = this.#postponedEvents.get(service)
+
     for (let steps = 0; this.#getNextAction(service); steps++) {
       if (steps === MAX_ACTIONS_PER_SYNC) {
         this.#queue.add(service)
@@ -276,6 +303,28 @@ export class ServiceStatusReconciler<Answer> {
     // write.
     const hasStoppedAnnouncing = !this.#desired.has(service) && this.#writtenVersions.has(service)
     if (hasStoppedAnnouncing) this.#scheduleLookup(service)
+
+    if (dueEvent && dueEvent === this.#postponedEvents.get(service)) await this.#writePostponedEvent(service, dueEvent)
+  }
+
+  /** Writes an Event, unless the Service has moved on. The newest Event would then name the wrong node. */
+  async #writePostponedEvent(service: string, event: EventWrite): Promise<void> {
+    if (this.#desired.has(service)) await this.#options.rateLimiter.waitForSlot()
+    if (this.#desired.has(service)) await this.#options.writeEvent(event)
+
+    this.#postponedEvents.delete(service)
+  }
+
+  /** Has the Event for a new object emitted. In a mass move, the Service first goes to the back of the queue. */
+  #onCreated(service: string): void {
+    const isMassMove = this.#moved.size >= MIN_MASS_MOVE_SERVICES || this.#postponedEvents.size > 0
+    const hasMoved = this.#moved.delete(service)
+    const postpone = (event: EventWrite) => {
+      this.#postponedEvents.set(service, event)
+      this.#queue.add(service)
+    }
+
+    this.#options.onBegin(service, hasMoved && isMassMove ? postpone : undefined)
   }
 
   #getNextAction(service: string): ServiceStatusAction<Answer> | undefined {
@@ -295,7 +344,7 @@ export class ServiceStatusReconciler<Answer> {
       case 'create': {
         const name = await api.create(service)
         this.#upsert(service, { name, node, status: null })
-        this.#options.onBegin(service)
+        this.#onCreated(service)
         break
       }
       case 'write': {

@@ -22,7 +22,7 @@ import type { AnswerTable } from '../../l2/answer-table.ts'
 import { filterExcludedLinks, type InterfaceNamePattern, supportsArp, supportsNdp } from '../../l2/interface-filter.ts'
 import { runInBackground } from '../../lib/background-task.ts'
 import { awaitWithTimeout, type Clock } from '../../lib/clock.ts'
-import type { EventWrite, ObjectSource } from '../../lib/kube-object.ts'
+import type { EventWrite, ObjectSource, StatusAndEventSink } from '../../lib/kube-object.ts'
 import type { Log } from '../../lib/log.ts'
 import { ShutdownStack } from '../../lib/shutdown-stack.ts'
 import { getNestedField } from '../../lib/unstructured.ts'
@@ -55,7 +55,7 @@ import {
   type L2StatusContent,
   type ServiceStatusKind,
 } from './service-status-kinds.ts'
-import { ServiceStatusReconciler } from './service-status-reconciler.ts'
+import { ServiceStatusReconciler, type ServiceStatusReconcilerOptions } from './service-status-reconciler.ts'
 import { StatusObjectCountLimiter } from './status-object-count-limiter.ts'
 
 export type SpeakerStatusReporterOptions = Readonly<{
@@ -155,7 +155,7 @@ export class SpeakerStatusReporter {
 
     this.#l2Statuses = this.#createServiceStatusReconciler(
       L2_STATUS_KIND,
-      (service) => this.#l2Announcements.onAnnouncementStart(service),
+      (service, postpone) => this.#l2Announcements.onAnnouncementStart(service, postpone),
       // The empty object tells readers that the Service has not moved, and that the CRD has the field.
       (service) => ({ lastMove: this.#l2Announcements.getLastMove(service) ?? {} }),
     )
@@ -302,18 +302,22 @@ export class SpeakerStatusReporter {
   }
 
   #createWriter(api: KubeApi): StatusWriteQueue {
-    const { node, clock, log } = this.#options
+    return new StatusWriteQueue(this.#createSink(api), this.#options.log, this.#options.clock)
+  }
+
+  #createSink(api: KubeApi): StatusAndEventSink {
+    const { node, clock } = this.#options
     const identity = { component: 'speaker', nodeName: node, getOwner: () => this.#owner } as const
-    const writer = createStatusWriter({ api, versions: this.#versions, mayWrite: () => true, clock, ...identity })
-    return new StatusWriteQueue(writer, log, clock)
+    return createStatusWriter({ api, versions: this.#versions, mayWrite: () => true, clock, ...identity })
   }
 
   #createServiceStatusReconciler<Content>(
     statusKind: ServiceStatusKind<Content>,
-    onBegin: (service: string) => void,
+    onBegin: ServiceStatusReconcilerOptions<Content>['onBegin'],
     getExtraFields?: (service: string) => object,
   ): ServiceStatusReconciler<Content> {
     const { api, namespace, node, clock, log } = this.#options
+    const sink = this.#createSink(api)
     const reconciler = new ServiceStatusReconciler({
       node,
       rateLimiter: this.#rateLimiter,
@@ -322,6 +326,7 @@ export class SpeakerStatusReporter {
       statusKind,
       api: createServiceStatusClient(statusKind, { api, namespace, node, owner: () => this.#owner, getExtraFields }),
       onBegin,
+      writeEvent: (event) => sink.writeEvent(event),
     })
 
     return this.#shutdown.add(reconciler)
