@@ -107,16 +107,16 @@ for (const { name, nodes, settings, fault } of [
 
     if (fault === 'kill') cluster.network.kill(owner.address) // The new speaker adds the host again.
     const failback = await observed.change(() => observed.restart(number))
-    assert.deepEqual([summarize(failback), failback.unansweredMs], ['failback 0', 0])
+    assert.deepEqual([summarize(failback), failback.unansweredMs], ['failback unknown', 0])
   })
 }
 
-test('a drain, an undrain and a stopped speaker are recorded without a gap', async () => {
+test('a drain and a stopped speaker are recorded without a gap, and no gap is assumed for an undrain', async () => {
   const { cluster, observed, owner, number } = await start(3)
 
   for (const [action, expected] of [
     [() => cluster.setDrained(number), 'drained 0'],
-    [() => cluster.setDrained(number, false), 'failback 0'],
+    [() => cluster.setDrained(number, false), 'failback unknown'],
     [() => cluster.terminate(owner), 'speakerStopped 0'],
   ] as const) {
     const result = await observed.change(action)
@@ -138,7 +138,7 @@ test('a delayed failback is recorded when it happens', async () => {
   await observed.change(() => cluster.terminate(owner))
 
   assert.equal(summarize(await observed.change(() => observed.restart(number))), '')
-  assert.equal(summarize(await observed.change(() => cluster.requestFailback(number))), 'failback 0')
+  assert.equal(summarize(await observed.change(() => cluster.requestFailback(number))), 'failback unknown')
 })
 
 test('a failing health check and its recovery are recorded', async () => {
@@ -150,7 +150,7 @@ test('a failing health check and its recovery are recorded', async () => {
   const { healthyPorts } = cluster.getOwner(cluster.ips[0] ?? '')
 
   assert.equal(summarize(await observed.change(() => healthyPorts.clear(), 15_000)), 'healthCheckFailing unknown')
-  assert.equal(summarize(await observed.change(() => healthyPorts.add(8080), 15_000)), 'failback 0')
+  assert.equal(summarize(await observed.change(() => healthyPorts.add(8080), 15_000)), 'failback unknown')
 })
 
 test('a Pod that moves is recorded, even if the Service had no endpoint in between', async () => {
@@ -241,7 +241,7 @@ for (const outageMs of [20_000, 90_000]) {
 test('a cluster with a partial BFD mesh records the true previous nodes, and only the gaps that it knows', async () => {
   const { cluster, observed, owner, number } = await start(34, FAST_DETECTOR, 100)
   await observed.change(() => cluster.setDrained(number), 4000)
-  assert.equal(summarize(await observed.change(() => cluster.setDrained(number, false), 4000)), 'failback 0')
+  assert.equal(summarize(await observed.change(() => cluster.setDrained(number, false), 4000)), 'failback unknown')
 
   const monitors = cluster.nodes.filter(({ membership }) => membership.speakerList.getBfdState(owner.name) === 'Up')
   const { moves } = await observed.change(() => cluster.crash(owner), 2000)

@@ -64,7 +64,11 @@ async function assertMove(t: TestContext, to: NodeName, cause: string, action: (
   const { from, time, gapMilliseconds = Number.NaN } = move
   t.diagnostic(`${cause}: recorded ${gapMilliseconds} ms, unanswered for ${Math.round(unansweredMs)} ms`)
   assert.deepEqual([move.cause, from], [cause, to === 'node-1' ? 'node-2' : 'node-1'])
-  assert.ok(Math.abs(gapMilliseconds - unansweredMs) <= MAX_GAP_ERROR_MS, `${gapMilliseconds} ms, ${unansweredMs} ms`)
+
+  // No speaker can measure the gap of a failback, but the client must see none.
+  assert.equal(Number.isNaN(gapMilliseconds), cause === 'failback')
+  const errorMs = Math.abs((gapMilliseconds || 0) - unansweredMs)
+  assert.ok(errorMs <= MAX_GAP_ERROR_MS, `${gapMilliseconds} ms, ${unansweredMs} ms`)
 
   const reportsMove = (event: unknown) =>
     String(getNestedField(event, 'metadata', 'annotations', 'metallb.io/move')).includes(time) &&
@@ -81,12 +85,12 @@ test('a first announcement is no move', async () => {
   assert.doesNotMatch(runShell('kubectl metallb explain service web'), /LAST MOVE/)
 })
 
-test('a drain and an undrain are recorded without a gap', async (t) => {
+test('a drain and an undrain are recorded, and cause no gap', async (t) => {
   await assertMove(t, 'node-2', 'drained', () => annotateNode('metallb.io/drain='))
   await assertMove(t, 'node-1', 'failback', () => annotateNode('metallb.io/drain-'))
 })
 
-test('a deleted speaker Pod and its replacement are recorded without a gap', async (t) => {
+test('a deleted speaker Pod and its replacement are recorded, and cause no gap', async (t) => {
   await assertMove(t, 'node-2', 'speakerStopped', () => fixture.getSpeaker('node-1').stop())
   await assertMove(t, 'node-1', 'failback', () => fixture.startSpeaker('node-1'))
 })
