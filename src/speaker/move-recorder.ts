@@ -22,17 +22,12 @@ import type { ClusterState } from '../plan/planner-input.ts'
 import type { SpeakerMembership } from './membership/membership.ts'
 import type { MoveStats } from './move-stats.ts'
 import type { CachedService, ServiceCache } from './service-cache.ts'
-import { computeShutdownOverlapMs } from './standing/drain.ts'
+import { computeShutdownOverlapMs, DRAIN_OVERLAP_MS } from './standing/drain.ts'
 
 /** A node that was cut off has claimed the addresses of its peers too. It needs this time to give them back. */
 const RETURN_SETTLE_MS = 2000
 /** With more Services, a lost speaker gets one record for all its routes, so that its cost does not grow with them. */
 const MAX_SERVICES_PER_DEPARTURE = 500
-/**
- * The reasons for a lost election after which a failback has no gap. The node's link has kept working, and it answers
- * ARP/NDP before its peers release the address.
- */
-const ORDERLY_RETURNS = new Set<LostElection['code']>(['drained', 'failbackPending', 'bootDelay', 'healthCheckFailing'])
 
 type MoveRecorderOptions = Readonly<{
   node: string
@@ -44,8 +39,8 @@ type MoveRecorderOptions = Readonly<{
   onMoved(key: string, move: AddressMove): void
 }>
 
-/** `atMs` is monotonic. With `wasDeclaredDead`, the node has kept announcing while another one stood in for it. */
-type TimedTakeover = Takeover & Readonly<{ atMs: number; wasDeclaredDead?: boolean }>
+/** `atMs` is monotonic. `planningMs` is how long after this node began to plan for the new state it took over. */
+type TimedTakeover = Takeover & Readonly<{ atMs: number; planningMs?: number }>
 
 /** Derives the moves from the reconciler's plans, and passes them to the log, the metrics and `onMoved`. */
 export class MoveRecorder {
@@ -58,6 +53,8 @@ export class MoveRecorder {
   readonly #runner = new CoalescingTaskRunner(() => this.#record())
   /** The input of the last complete pass of the reconciler. */
   #previousState: ClusterState | undefined
+  /** The input of the latest plan, and the monotonic time of the first plan with that input. */
+  #planning: Readonly<{ state: ClusterState; sinceMs: number }> | undefined
   #returnedMs = -Infinity
   #returnTimer: Timer | undefined
 
@@ -73,6 +70,8 @@ export class MoveRecorder {
     // Plans made without a carrier are ignored, because the peers may have lost theirs too. `onReturned` reports later
     // whether they took over.
     if (membership?.isUnplugged) return
+
+    if (this.#planning?.state !== clusterState) this.#planning = { state: clusterState, sinceMs: clock.monotonicMs() }
 
     const { key, ingress, externalTrafficPolicy } = cached.service
     const ip = ingress[0]?.ip
@@ -90,7 +89,9 @@ export class MoveRecorder {
       if (!before && !hasJoined) return
 
       const previousState = this.#previousState ?? clusterState
-      this.#takeovers.push({ node, cached, clusterState, previousState, lost: before, atMs: clock.monotonicMs() })
+      const atMs = clock.monotonicMs()
+      const planningMs = atMs - this.#planning.sinceMs
+      this.#takeovers.push({ node, cached, clusterState, previousState, lost: before, atMs, planningMs })
     } else if (plan.outrankedBy !== undefined || plan.reason === 'noMatchingAdvertisement') {
       const { outrankedBy, rankReason } = plan
       const maxCandidates = externalTrafficPolicy === 'Local' ? cached.endpoints.length : clusterState.speakers.size
@@ -150,7 +151,7 @@ export class MoveRecorder {
       for (const [key, { isWon }] of this.#elections) {
         const cached = isWon && services.get(key)
         if (!cached) continue
-        this.#takeovers.push({ node, cached, clusterState, previousState: clusterState, atMs, wasDeclaredDead: true })
+        this.#takeovers.push({ node, cached, clusterState, previousState: clusterState, atMs })
       }
       this.#runner.trigger()
     })
@@ -192,15 +193,15 @@ export class MoveRecorder {
   /** Returns for how long no node announced the address, or undefined if this node cannot know that. */
   #measureGapMs(takeover: TimedTakeover, from: string, cause: MoveCause): number | undefined {
     const { membership } = this.#options
-    const { atMs, previousState, lost, wasDeclaredDead } = takeover
-    if (!membership || wasDeclaredDead || previousState.metadata.get(from)?.isUpstream) return undefined
+    const { atMs, previousState, lost, planningMs } = takeover
+    if (!membership || planningMs === undefined || previousState.metadata.get(from)?.isUpstream) return undefined
 
     const silentMs = atMs - (membership.getDeparture(from)?.lastHeardMs ?? Number.NaN)
     if (cause === 'speakerDied' && silentMs > 0) return Math.round(silentMs)
     if (lost?.wasUnannounced) return undefined
 
-    const isOrderlyFailback = cause === 'failback' && (!lost || ORDERLY_RETURNS.has(lost.code))
-    if (cause === 'drained' || isOrderlyFailback) return 0
+    // A drained node keeps replying for a fixed time. In a failback, nothing tells when the previous node stopped.
+    if (cause === 'drained') return planningMs <= DRAIN_OVERLAP_MS ? 0 : undefined
 
     // A speaker keeps replying after it has left, for longer the more Services it hands over.
     const overlapMs = computeShutdownOverlapMs(1)
