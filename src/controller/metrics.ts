@@ -10,6 +10,7 @@ import type { MetricRegistry } from '../lib/metric-registry.ts'
 import { isIntentionallyNotAnnounced, NOT_ANNOUNCED_REASONS } from '../plan/not-announced-reason.ts'
 import { SKIP_REASONS } from '../plan/skip-reason.ts'
 import type { ControllerView } from './controller.ts'
+import type { HistoryWriter } from './history/history-writer.ts'
 import type { RunningWebhookServer } from './webhooks/server.ts'
 
 type PoolStat = (pool: PoolCounters) => bigint
@@ -79,6 +80,18 @@ export function registerServiceMetrics(
       if (!view.isLeader()) return
       for (const labels of listUnhealthyServices(view)) yield [labels, 1]
     })
+}
+
+/** Registers the metric for flapping nodes. Only the leader exports its series. */
+export function registerHistoryMetrics(
+  metrics: MetricRegistry,
+  history: Pick<HistoryWriter, 'countRecentNodeLosses'>,
+): void {
+  metrics
+    .gauge('metallb_controller_recent_node_losses', 'Times that the node has stopped responding in the past hour.', [
+      'node',
+    ])
+    .setCollector(() => Array.from(history.countRecentNodeLosses(), ([node, count]) => [{ node }, count] as const))
 }
 
 type UnhealthyServiceLabels = Readonly<Record<'service' | 'condition' | 'reason', string>>

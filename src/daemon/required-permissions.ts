@@ -58,6 +58,7 @@ const listControllerRules = (webhookSecret: string): Rules => ({
       resources: 'configmaps',
       names: ['metallb-last-valid', 'metallb-approved-addresses', 'metallb-controller-report'],
     },
+    { verbs: 'get create patch', resources: 'configmaps', names: ['metallb-history'] },
     { verbs: 'list watch create', resources: 'secrets' },
     { verbs: 'patch', resources: 'secrets', names: [webhookSecret, 'metallb-bgp-passwords'] },
     { verbs: 'watch', resources: 'pods' },

@@ -81,6 +81,12 @@ export function explainTakeover({ node, cached, clusterState, lost }: Takeover, 
   return { code: 'configurationChanged', phrase: `the configuration now prefers ${node}` }
 }
 
+/** Returns why the speaker of a node is no longer in the memberlist. */
+export function explainDeparture(node: string, isDead = false): NodeReason<MoveCause> {
+  if (isDead) return { code: 'speakerDied', phrase: `${node} stopped responding` }
+  return { code: 'speakerStopped', phrase: `the speaker on ${node} was stopped` }
+}
+
 const CAUSE_BY_SKIP_REASON: Partial<Record<SkipReason, MoveCause>> = {
   noLocalEndpoints: 'podMoved',
   noEndpoints: 'noEndpoints',

@@ -6,6 +6,7 @@ import type { Node } from '../model/node/node.ts'
 import type { BgpPlan } from '../plan/bgp.ts'
 import type { NodeHealthCheck } from '../plan/health-check.ts'
 import type { L2Plan } from '../plan/l2.ts'
+import type { ClusterState } from '../plan/planner-input.ts'
 import type { DrainResult } from './status/drain-status.ts'
 
 /**
@@ -27,8 +28,13 @@ export type PlannedService = Readonly<{
 export interface AnnounceDecisionObserver {
   /** Called each time a Service is planned, even if its plan is unchanged. */
   onPlanned(planned: PlannedService): void
-  /** Called shortly after `onPlanned` if this node has taken a Layer 2 Service over from another node. */
-  onMoved?(key: string, move: AddressMove): void
+  /** Called when every Service is planned for this state. */
+  onAllPlanned?(clusterState: ClusterState): void
+  /**
+   * Called shortly after `onPlanned` if this node has taken a Layer 2 Service over from another node. With
+   * `isServiceChange`, the move follows from the Service or its Pods, and not from a node or the configuration.
+   */
+  onMoved?(key: string, move: AddressMove, context?: Readonly<{ isServiceChange: boolean }>): void
   /** Called when speakers join, leave or change their metadata. Only the affected Services are replanned. */
   onMembersChanged(): void
   /**

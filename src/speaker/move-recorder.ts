@@ -3,7 +3,6 @@
  * Records each Layer 2 address that moves to this node, and the BGP routes that vanish with another speaker. The
  * reconciler only queues these records. Their causes take further plans, which run after the addresses are announced.
  */
-import type { AddressMove } from '../findings/address-move.ts'
 import { describeCauseAndGap } from '../findings/address-move-text.ts'
 import type { Clock, Timer } from '../lib/clock.ts'
 import { CoalescingTaskRunner } from '../lib/coalescing-task-runner.ts'
@@ -11,6 +10,7 @@ import type { Log } from '../lib/log.ts'
 import { planBgp } from '../plan/bgp.ts'
 import type { L2Plan } from '../plan/l2.ts'
 import {
+  explainDeparture,
   explainTakeover,
   findPreviousOwner,
   type LostElection,
@@ -19,6 +19,7 @@ import {
 } from '../plan/move-cause.ts'
 import { MAX_SPEAKERS_FOR_FULL_ELECTION } from '../plan/plan-node-dependencies.ts'
 import type { ClusterState } from '../plan/planner-input.ts'
+import type { AnnounceDecisionObserver } from './announce-decision-observer.ts'
 import type { SpeakerMembership } from './membership/membership.ts'
 import type { MoveStats } from './move-stats.ts'
 import type { CachedService, ServiceCache } from './service-cache.ts'
@@ -36,11 +37,18 @@ type MoveRecorderOptions = Readonly<{
   membership?: SpeakerMembership | null
   services: Pick<ServiceCache, 'get' | 'keys'>
   stats: MoveStats
-  onMoved(key: string, move: AddressMove): void
+  onMoved: NonNullable<AnnounceDecisionObserver['onMoved']>
 }>
 
 /** `atMs` is monotonic. `planningMs` is how long after this node began to plan for the new state it took over. */
 type TimedTakeover = Takeover & Readonly<{ atMs: number; planningMs?: number }>
+
+/** Reports whether a move follows from the Service or its Pods, and not from a node or the configuration. */
+function isServiceChange({ lost, clusterState, previousState }: Takeover, cause: MoveCause): boolean {
+  if (cause === 'podMoved' || cause === 'sharedAddress') return true
+  if (cause === 'failback' && lost?.code === 'healthCheckFailing') return true
+  return lost !== undefined && clusterState === previousState
+}
 
 /** Derives the moves from the reconciler's plans, and passes them to the log, the metrics and `onMoved`. */
 export class MoveRecorder {
@@ -181,13 +189,11 @@ export class MoveRecorder {
     const fields = { event: 'serviceMoved', service, ips, node, cause, details: { from, gapMilliseconds } }
     log.info(`moved from ${from} to ${node}, because ${describeCauseAndGap(move)}`, fields)
     stats.count('layer2', cause, gapMilliseconds)
-    onMoved(service, move)
+    onMoved(service, move, { isServiceChange: isServiceChange(takeover, cause) })
   }
 
   #explainDeparture(node: string) {
-    return this.#options.membership?.getDeparture(node)?.isDead
-      ? ({ code: 'speakerDied', phrase: `${node} stopped responding` } as const)
-      : ({ code: 'speakerStopped', phrase: `the speaker on ${node} was stopped` } as const)
+    return explainDeparture(node, this.#options.membership?.getDeparture(node)?.isDead)
   }
 
   /** Returns for how long no node announced the address, or undefined if this node cannot know that. */

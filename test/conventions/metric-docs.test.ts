@@ -6,6 +6,7 @@ import { test } from 'node:test'
 import { AllocationCounters } from '../../src/controller/allocation-counters.ts'
 import {
   registerAllocatorMetrics,
+  registerHistoryMetrics,
   registerServiceMetrics,
   registerWebhookMetrics,
 } from '../../src/controller/metrics.ts'
@@ -80,6 +81,7 @@ function listRegisteredMetrics(daemon: DaemonName | 'control-plane-speaker'): st
       allocations: new AllocationCounters(systemClock),
     })
     registerServiceMetrics(metrics, { isLeader: failIfCalled, services: { values: failIfCalled, get: failIfCalled } })
+    registerHistoryMetrics(metrics, { countRecentNodeLosses: failIfCalled })
     registerWebhookMetrics(metrics, { expiresAtMs: failIfCalled })
     registerDeadNodeMetrics(metrics, failIfCalled)
   } else {

@@ -79,6 +79,7 @@ export const ROLE_RULES: readonly RoleRule[] = [
       'leases.coordination.k8s.io=metallb-fleet',
       'configmaps=metallb-controller-report',
       'configmaps=metallb-fleet-report',
+      'configmaps=metallb-history',
       'configmaps=metallb-last-valid',
     ],
   },

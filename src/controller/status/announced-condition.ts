@@ -208,6 +208,12 @@ export class AnnouncedConditionReconciler {
     return unconfirmed
   }
 
+  /** Returns whether a Service is announced, gone or scaled to zero. It is false until the status objects are listed. */
+  isOutageOver(key: string): boolean {
+    const isScaledToZero = this.#services.get(key)?.lastWritten?.reason === 'scaledToZero'
+    return this.#hasSynced && (!this.#unannounced.has(key) || isScaledToZero)
+  }
+
   /** Returns the BGP session counts by BGPPeer name, or null until the status objects have been listed. */
   getSessionCounts(): ReadonlyMap<string, BgpSessionCount> | null {
     return this.#hasSynced ? (this.#watch?.getSessionCounts() ?? null) : null

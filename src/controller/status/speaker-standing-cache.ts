@@ -35,6 +35,11 @@ export class SpeakerStandingCache {
     return before?.hasStopped !== now?.hasStopped
   }
 
+  /** Reports whether the node's speaker has a ConfigurationState. */
+  has(node: string): boolean {
+    return this.#speakers.has(node)
+  }
+
   listSpeakers(): Iterable<SpeakerPresence> {
     return this.#speakers.values()
   }

@@ -117,7 +117,9 @@ export class OutageTracker {
     const isDead = member.state === 'dead'
     const lastHeardMs = isDead ? detector.getLastHeardMs(member) : clock.monotonicMs()
 
-    const value = { isDead, lastHeardMs, wasCutOff: detector.isCutOff }
+    const instanceId = decodeSpeakerMetadata(member.meta)?.instanceId
+    const id = instanceId && `${instanceId}-${member.incarnation}`
+    const value = { isDead, lastHeardMs, wasCutOff: detector.isCutOff, ...(id && { id }) }
     setEvictingOldest(this.departures, { key: member.name, value, maxSize: MAX_DEAD_MEMBERS })
   }
 

@@ -19,6 +19,7 @@ import { listUnresolvedGateways } from '../../os/neighbors.ts'
 import { createFreeAddressScanner } from '../address-probe/free-address-scan-setup.ts'
 import type { CheckpointHealth } from '../checkpoint/checkpoint-health.ts'
 import type { SpeakerComponents, SpeakerContext } from '../feature.ts'
+import { IncidentRecorder } from '../history/incident-recorder.ts'
 import { checkBridgeNetfilter } from '../node-checks/bridge-netfilter.ts'
 import { collectNodeFindings } from '../node-checks/collect-findings.ts'
 import { checkGossipPort } from '../node-checks/gossip-port-check.ts'
@@ -72,6 +73,11 @@ export function createReporter(
     reporter.state.setNetworkInfo(networkInfo),
   )
 
+  const publish = (journal: string | undefined) => reporter.state.setFindings([], 'journal', { journal })
+  const incidents =
+    membership && new IncidentRecorder({ ...components, membership, services: speaker.services, publish })
+  if (incidents) speaker.observe(incidents)
+
   // This cannot wait for `start`, which is not called until the informers have synced.
   startAccessChecks(components, reporter, deps)
 
@@ -95,6 +101,7 @@ export function createReporter(
     check.close()
     nftablesTimer?.cancel()
     freeAddressScan.close()
+    incidents?.close()
     await reporter.stop()
   }
 

@@ -144,6 +144,7 @@ function isPeriodicWrite({ objectRef, requestURI }: AuditEvent): boolean {
   return (
     objectRef?.resource === 'leases' ||
     objectRef?.name === 'metallb-controller-report' ||
+    objectRef?.name === 'metallb-history' ||
     isWebhookProbe ||
     objectRef?.resource === 'subjectaccessreviews'
   )
