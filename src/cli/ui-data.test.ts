@@ -111,7 +111,7 @@ for (const { readMs, pauseMs } of [
     })
     await queryUi(context, async (data) => {
       await sleep(clock, pauseMs - 100)
-      await Promise.all([data.status(), data.moves(), data.explain({ kind: 'node', name: 'node-1' })])
+      await Promise.all([data.status(), data.explain({ kind: 'node', name: 'node-1' })])
       assert.equal(lists, 1)
       await sleep(clock, 200)
       await Promise.all([data.status(), data.status()])

@@ -6,7 +6,7 @@ import { matchAdminEndpoint } from './admin-endpoints.ts'
 import { buildTextResponse, type HttpResponse, type RequestHandler } from './http-response.ts'
 import { readUiHtml, UI_MISSING_MESSAGE } from './ui-asset.ts'
 
-const UI_ENDPOINTS = ['status', 'explain', 'moves'] as const
+const UI_ENDPOINTS = ['status', 'explain'] as const
 type UiEndpoint = (typeof UI_ENDPOINTS)[number]
 
 /** Computes the response of an endpoint that the page uses. `url` includes the query string. */
@@ -14,8 +14,6 @@ export type ServeEndpointFn = (name: UiEndpoint, url: string) => Promise<HttpRes
 
 /** Time in milliseconds for which a response is cached. */
 const CACHE_TTL_MS = 1000
-/** Time in milliseconds for which a response is cached if it requires the API server to search Events. */
-const EVENTS_CACHE_TTL_MS = 10_000
 /** The HTML contains its own Content Security Policy, but framing can be forbidden only in a response header. */
 const SECURITY_HEADERS = {
   'Cache-Control': 'no-store',
@@ -33,7 +31,7 @@ export function createUiHandler(serveEndpoint: ServeEndpointFn, clock: Pick<Cloc
 
     const response = bufferResponse(serveEndpoint(name, url))
     cache.set(url, response)
-    clock.after(name === 'moves' ? EVENTS_CACHE_TTL_MS : CACHE_TTL_MS, () => cache.delete(url))
+    clock.after(CACHE_TTL_MS, () => cache.delete(url))
     return response
   }
 

@@ -28,13 +28,13 @@ const MARKS = { good: '✓', bad: '✕', plain: '·' } as const
 const MAX_LINKS_PER_KIND = 6
 
 /**
- * Renders an `explain` response in the detail panel: the result, related findings, suggested fix, reasoning and
- * history. `rows` are the Services of the object, of which the response lists only a few.
+ * Renders an `explain` response in the detail panel: the result, related findings, suggested fix, incidents,
+ * reasoning and history. `rows` are the Services of the object, of which the response lists only a few.
  */
 export function renderExplanationPanel(
   response: ExplainResponse,
   rows: readonly ServiceStatusRow[],
-  codeDocs: CodeDocs,
+  { codeDocs, incidentList }: Readonly<{ codeDocs: CodeDocs; incidentList: readonly DomChild[] }>,
 ): readonly DomChild[] {
   const { summary, headline = summary, isUnhealthy, code, since, steps, findings, remediation, history } = response
   const historyFacts = history.map(({ at, message }) => buildFact('note', message, formatTime(at)))
@@ -53,6 +53,7 @@ export function renderExplanationPanel(
     isServiceSelected ? renderNeighborLinks(rows) : '',
     showsSince ? createMutedParagraph(`Since ${formatTime(since)}`) : '',
     ...renderProblemList(findings, codeDocs, { remediation, isServiceSelected }),
+    ...incidentList,
     ...steps.filter(({ isLimit }) => !isLimit).flatMap(renderStep),
     rows.length > 1
       ? createFold(`All ${rows.length} Services`, [createElement('ul', {}, ...renderServiceList(rows))], 'rows')

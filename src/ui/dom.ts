@@ -45,8 +45,8 @@ export function requireElementById(id: string): HTMLElement {
 const lastRendered = new WeakMap<Element, string>()
 
 /**
- * Replaces the content of `container` if `data` has changed since the last call. The focus, the selected text and the
- * unfolded sections are restored if the new content still has them.
+ * Replaces the content of `container` if `data` has changed since the last call. The focus, the selected text, the
+ * unfolded sections and the scroll position of a list are restored if the new content still has them.
  */
 export function redrawIfChanged(container: HTMLElement, data: unknown, draw: () => readonly DomChild[]): void {
   const text = JSON.stringify(data)
@@ -57,8 +57,10 @@ export function redrawIfChanged(container: HTMLElement, data: unknown, draw: () 
   const { anchorNode, anchorOffset = 0, focusNode, focusOffset = 0 } = selection?.type === 'Range' ? selection : {}
   const nodes = [document.activeElement, anchorNode, focusNode, ...container.querySelectorAll('[open] > summary')]
   const finders = nodes.map((node) => trackNode(container, node))
+  const scrollTop = container.firstElementChild?.scrollTop ?? 0
 
   container.replaceChildren(...draw())
+  if (scrollTop > 0) container.firstElementChild?.scrollTo({ top: scrollTop })
 
   const [focused, start, end, ...summaries] = finders.map((find) => find())
   for (const summary of summaries) summary?.parentElement?.setAttribute('open', '')

@@ -6,14 +6,10 @@
 
 import { computeExitStatus } from '../diagnostics/exit-status.ts'
 import { EXPLAINED_KINDS, type ExplainResponse } from '../diagnostics/explain-response.ts'
-import type {
-  AnnouncerChangesResponse,
-  ServiceStatusRow,
-  StatusResponse,
-  UiStatusResponse,
-} from '../diagnostics/status-response.ts'
+import type { ServiceStatusRow, StatusResponse, UiStatusResponse } from '../diagnostics/status-response.ts'
 import { formatVerdict } from '../diagnostics/verdict.ts'
-import type { AnnouncerChangeRow } from '../findings/node-assigned-event.ts'
+import type { Incident } from '../findings/incident-history.ts'
+import { lastsUntil } from '../findings/incident-text.ts'
 import { capitalize, endSentence } from '../lib/sentences.ts'
 import { formatTime } from '../lib/time-format.ts'
 import { formatIp, parseIp } from '../net/ip.ts'
@@ -26,13 +22,20 @@ import {
   redrawIfChanged,
   requireElementById,
 } from './dom.ts'
-import { listRecentMoves, renderMoveList, renderRecentMoves } from './move-list.ts'
+import {
+  findIncidents,
+  renderIncidentList,
+  renderIncidentPanel,
+  renderLastFailure,
+  renderTimeline,
+} from './incident-views.ts'
 import { listPoolAddresses } from './pool-addresses.ts'
 import { renderPoolList } from './pool-list.ts'
 import { renderProblemList } from './problem-list.ts'
 import { buildSelectionHref, parseSelection, type UiSelection } from './selection.ts'
 import { filterServices, formatCount } from './service-labels.ts'
 import { renderServiceList } from './service-list.ts'
+import { buildTimeline, fitTimeRange, TIME_RANGES, type TimeRange } from './timeline.ts'
 import {
   buildTopology,
   findSelectedServices,
@@ -42,19 +45,16 @@ import {
 } from './topology.ts'
 
 const STATUS_POLL_INTERVAL_MS = 2000
-/**
- * Poll interval for moves and explanations, which are more expensive because they are read from Events or computed
- * on demand. An explanation is also requested whenever the status changes.
- */
+/** Poll interval for an explanation, which costs API requests. It is also requested whenever the status changes. */
 const DETAILS_POLL_INTERVAL_MS = 10_000
 const REQUEST_TIMEOUT_MS = 10_000
 const NOT_IN_SNAPSHOT = 'This snapshot has no details about this object. Run kubectl metallb ui to see them.'
+const NOT_IN_HISTORY = 'The history does not contain this incident. It may have expired.'
 const OUTDATED_VERDICT = 'The current state is unknown; this page shows the last state that it received.'
 
 /** The data that `metallb ui -o FILE` embeds in an HTML snapshot. */
 type SnapshotData = Readonly<{
   status: UiStatusResponse
-  moves: AnnouncerChangesResponse
   explanations: readonly ExplainResponse[]
   /** Continues the sentence about the snapshot's time with what the snapshot leaves out. */
   caveat: string
@@ -66,8 +66,8 @@ const search = requireElementById('search')
 let status: UiStatusResponse | null = null
 /** Whether the latest request for the status has failed. */
 let isOutdated = false
-/** Undefined until the first response, and null if the Events could not be read. */
-let moves: readonly AnnouncerChangeRow[] | null | undefined
+/** The period that the user has chosen for the timeline. */
+let chosenRange: TimeRange | undefined
 /** The explanation of the selected object, the reason why there is none, or null until the first response. */
 let explanation: ExplainResponse | string | null = null
 let explanationRequests = 0
@@ -92,10 +92,8 @@ function draw(): void {
   const rows = filterServices(currentStatus.services, query)
 
   drawVerdict(currentStatus)
-  const recentMoves = listRecentMoves(moves ?? [], currentStatus.at)
-  redrawIfChanged(requireElementById('recent-moves'), recentMoves, () => renderRecentMoves(recentMoves))
 
-  requireElementById('context').textContent = currentStatus.context
+  redrawIfChanged(requireElementById('context'), currentStatus.context, () => [currentStatus.context])
   redrawIfChanged(requireElementById('found'), [query, rows.length], () => renderSearchSummary(query, rows))
   redrawIfChanged(requireElementById('service-list'), rows, () => renderServiceList(rows))
 
@@ -105,16 +103,58 @@ function draw(): void {
   const pools = listPoolAddresses(currentStatus)
   redrawIfChanged(requireElementById('pool-list'), pools, () => renderPoolList(pools))
 
-  redrawIfChanged(requireElementById('move-list'), { moves, selection }, () =>
-    moves === undefined ? [] : renderMoveList(moves, selection, currentStatus.services),
-  )
-
-  drawDetailPanel(currentStatus, selection)
+  const sharingMark = drawHistory(currentStatus, selection)
+  drawDetailPanel(currentStatus, selection, sharingMark)
 
   // Mark the links to the selected object, and no others.
   for (const link of document.querySelectorAll('a[aria-current]')) link.removeAttribute('aria-current')
-  const selectedLinks = selection.kind === '' ? [] : document.querySelectorAll(`a[href="${CSS.escape(location.hash)}"]`)
-  for (const link of selectedLinks) link.setAttribute('aria-current', 'true')
+  const hrefs = [
+    buildSelectionHref(selection.kind, selection.name),
+    buildSelectionHref('incident', sharingMark[0]?.id ?? ''),
+  ]
+  const [exact, mark] = hrefs.map((href) => `a[href="${CSS.escape(href)}"]`)
+  for (const link of document.querySelectorAll(`${exact}, .track ${mark}`)) link.setAttribute('aria-current', 'true')
+}
+
+function listIncidents({ history }: UiStatusResponse): readonly Incident[] {
+  return history && 'value' in history ? history.value.incidents : []
+}
+
+/** Draws the last failure and the timeline. Returns the incidents of the mark that contains the selected one. */
+function drawHistory(currentStatus: UiStatusResponse, { kind, name }: UiSelection): readonly Incident[] {
+  const { history = { error: 'it was not read' }, at } = currentStatus
+  const nowMs = Date.parse(at)
+  const incidents = listIncidents(currentStatus)
+
+  const failure = incidents.find((incident) => incident.kind === 'failure')
+  redrawIfChanged(requireElementById('last-failure'), at, () => (failure ? renderLastFailure(failure, nowMs) : []))
+
+  const container = requireElementById('timeline')
+  if ('error' in history) {
+    redrawIfChanged(container, history, () => [createMutedParagraph(`The history is unknown: ${history.error}.`)])
+    return []
+  }
+
+  const selected = incidents.find(({ id }) => kind === 'incident' && id === name)
+  const range = chosenRange ?? fitTimeRange([failure ?? incidents[0], selected], nowMs)
+  redrawIfChanged(requireElementById('ranges'), range, () => TIME_RANGES.map((one) => renderRangeButton(one, range)))
+
+  // A redraw closes a tooltip, so the passing time alone causes only one a minute.
+  const timeline = buildTimeline(incidents, { nodes: currentStatus.nodes.map((node) => node.name), range, nowMs })
+  const shown = [history, range, timeline.rows.map(({ title }) => title), Math.floor(nowMs / 60_000)]
+  redrawIfChanged(container, shown, () => renderTimeline(timeline, history.value, nowMs))
+
+  const marks = timeline.rows.flatMap((row) => row.marks)
+  return marks.find((mark) => selected && mark.incidents.includes(selected))?.incidents ?? []
+}
+
+function renderRangeButton(range: TimeRange, current: TimeRange): DomChild {
+  const button = createElement('button', { type: 'button', 'aria-pressed': String(range === current) }, range.label)
+  button.addEventListener('click', () => {
+    chosenRange = range
+    draw()
+  })
+  return button
 }
 
 /** Counts the results of a search. An address that no Service has gets a link to its explanation. */
@@ -129,20 +169,38 @@ function renderSearchSummary(query: string, rows: readonly ServiceStatusRow[]): 
 }
 
 /** Draws the explanation of the selected object, or the overview of the cluster if nothing is selected. */
-function drawDetailPanel(currentStatus: UiStatusResponse, { kind, name }: UiSelection): void {
+function drawDetailPanel(
+  currentStatus: UiStatusResponse,
+  selection: UiSelection,
+  sharingMark: readonly Incident[],
+): void {
+  const { kind, name } = selection
   const showsCluster = kind === ''
   const kindLabel = kind === 'peer' ? 'BGPPeer' : capitalize(kind)
-  const title = showsCluster ? 'Cluster' : `${kindLabel} ${name}`
+  const title = showsCluster ? 'Cluster' : `${kindLabel} ${kind === 'incident' ? '' : name}`.trim()
   redrawIfChanged(requireElementById('answer-title'), title, () => [title])
   document.title = showsCluster ? 'metallb-ts' : `${title} · metallb-ts`
 
+  const nowMs = Date.parse(currentStatus.at)
+  const incidents = findIncidents(listIncidents(currentStatus), selection)
+  const renderIncidents = () =>
+    renderIncidentList('Incidents', incidents, { nowMs, service: kind === 'service' ? name : undefined })
+  // The duration of an ongoing incident grows with each update.
+  const shownTime = incidents.some((incident) => lastsUntil(incident, nowMs)) && nowMs
+
   const redraw = (data: unknown, render: () => readonly DomChild[]) =>
-    redrawIfChanged(requireElementById('answer-text'), [title, data], render)
+    redrawIfChanged(requireElementById('answer-text'), [title, data, incidents, shownTime], render)
   const { codeDocs } = currentStatus
   const shown = explanation
   if (showsCluster) {
     const data = pickClusterPanelData(currentStatus)
     redraw(data, () => renderClusterPanel(data))
+  } else if (kind === 'incident') {
+    const [incident] = incidents
+    const others = sharingMark.filter((other) => other !== incident)
+    redraw(others, () =>
+      incident ? renderIncidentPanel(incident, others, nowMs) : [createMutedParagraph(NOT_IN_HISTORY)],
+    )
   } else if (shown === null) {
     redraw(null, () => [createMutedParagraph('Loading…')])
   } else if (typeof shown === 'string') {
@@ -151,16 +209,19 @@ function drawDetailPanel(currentStatus: UiStatusResponse, { kind, name }: UiSele
     redraw([shown, findings], () => [
       createElement('p', { class: snapshot ? 'faint' : 'verdict bad' }, shown),
       ...renderProblemList(findings, codeDocs, { isServiceSelected: kind === 'service' }),
+      ...renderIncidents(),
     ])
   } else {
-    const rows = findSelectedServices(currentStatus, { kind, name })
-    redraw([omitTime(shown), rows], () => renderExplanationPanel(shown, rows, codeDocs))
+    const rows = findSelectedServices(currentStatus, selection)
+    redraw([omitTime(shown), rows], () =>
+      renderExplanationPanel(shown, rows, { codeDocs, incidentList: renderIncidents() }),
+    )
   }
 }
 
-/** Serializes a response without its timestamp, so that responses with the same content are equal. */
+/** Serializes a response without the fields that depend on its time, so that responses with the same content are equal. */
 function omitTime(response: object | null): string {
-  return JSON.stringify({ ...response, at: '' })
+  return JSON.stringify({ ...response, at: '', lastFailure: '' })
 }
 
 function drawVerdict(currentStatus: StatusResponse): void {
@@ -226,22 +287,13 @@ async function refreshStatus(): Promise<void> {
   const time = formatTime(latest.at)
   freshness.textContent = snapshot ? `Snapshot taken ${time}${snapshot.caveat}` : `Updated ${time}`
   draw()
-
-  if (areDetailsDue) await refreshMoves()
-}
-
-/** Refreshes the moves. The previous ones are kept if the request fails. */
-async function refreshMoves(): Promise<void> {
-  lastDetailsPollMs = performance.now()
-  const latest = await (snapshot?.moves ?? fetchApi<AnnouncerChangesResponse>('moves'))
-  if (typeof latest !== 'string') moves = latest.moves
-  draw()
 }
 
 async function refreshExplanation({ at }: StatusResponse): Promise<void> {
   const request = ++explanationRequests
   const selection = getCurrentSelection()
-  const latest = selection.kind === '' ? null : await fetchExplanation(selection, at)
+  lastDetailsPollMs = performance.now()
+  const latest = ['', 'incident'].includes(selection.kind) ? null : await fetchExplanation(selection, at)
 
   // The response is dropped if a later request has replaced it, for example for another object.
   if (request === explanationRequests) explanation = latest

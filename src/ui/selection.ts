@@ -5,7 +5,7 @@
  */
 
 export type UiSelection = Readonly<{
-  /** A kind that `explain` accepts, or '' if nothing is selected. */
+  /** A kind that `explain` accepts, `incident`, or '' if nothing is selected. */
   kind: string
   name: string
 }>

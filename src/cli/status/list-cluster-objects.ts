@@ -3,13 +3,11 @@
 
 import type { CoreV1Event, V1DaemonSet, V1Pod } from '@kubernetes/client-node'
 import { AnnouncementIndex } from '../../cluster-state/announcement-index.ts'
-import { parseAnnouncerChanges } from '../../cluster-state/responses/parse-facts.ts'
 import type { Workload } from '../../diagnostics/rollout.ts'
 import type { DiagnosticInput } from '../../diagnostics/status-response.ts'
 import { ACCESS_EVENT_REASON } from '../../findings/access-problems.ts'
 import { OTHER_LOAD_BALANCER_REASON } from '../../findings/catalogue.ts'
 import { findStatusFieldManager } from '../../findings/competing-load-balancers.ts'
-import type { AnnouncerChangeRow } from '../../findings/node-assigned-event.ts'
 import { parseServiceLbServer, type ServiceLbServer } from '../../findings/servicelb.ts'
 import { parseServiceStatus } from '../../ipam/service-status.ts'
 import { hasKubeErrorCode, type KubeError } from '../../kube/api.ts'
@@ -264,13 +262,6 @@ async function listFactObjects(lister: Lister, namespace: string, failures: Read
     failures.tolerate('Event', lister.listRaw(EVENTS, { fieldSelector: 'reason=AddressConflict' })),
   ])
   return { globalServices, serviceCidrs, configurationStates, sessionStates, conflictEvents }
-}
-
-/** Lists the recent moves of Layer 2 Services, the latest first. Returns null if the Events are unreadable. */
-export async function listAnnouncerChanges(cluster: Cluster): Promise<readonly AnnouncerChangeRow[] | null> {
-  const listing = new Lister(cluster).listRaw(EVENTS, { fieldSelector: 'reason=nodeAssigned' })
-  const events = await new ReadFailures().tolerate('Event', listing)
-  return events && parseAnnouncerChanges(events)
 }
 
 function addToStore(store: ObjectStore, object: unknown): void {

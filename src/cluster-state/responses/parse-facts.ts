@@ -9,9 +9,6 @@ import type {
   GlobalServiceStatusRow,
 } from '../../diagnostics/status-response.ts'
 import { formatAddressConflict, parseConflictEvent } from '../../findings/address-conflict-event.ts'
-import type { AnnouncerChangeRow } from '../../findings/node-assigned-event.ts'
-import { parseNodeAssignedEvent } from '../../findings/node-assigned-event.ts'
-import { compareStrings } from '../../lib/compare.ts'
 import { type CustomResource, type Json, readServerTimeMs } from '../../lib/kube-json.ts'
 import type { BGPSessionStateStatus, GlobalServiceSpec, GlobalServiceStatus } from '../../model/resources.generated.ts'
 import { formatIp, parseIp } from '../../net/ip.ts'
@@ -43,14 +40,6 @@ export function parseAddressConflictEvents(
       lastSeen,
     }
   })
-}
-
-const MAX_MOVES = 500
-
-/** Parses the moves that `nodeAssigned` Events report, the latest first. */
-export function parseAnnouncerChanges(events: readonly Json<CoreV1Event>[]): readonly AnnouncerChangeRow[] {
-  const all = events.flatMap(parseNodeAssignedEvent)
-  return all.toSorted((a, b) => compareStrings(b.time, a.time)).slice(0, MAX_MOVES)
 }
 
 /**

@@ -4,7 +4,7 @@
  * diagnostics read it, for the layout tests of the web UI and for the README's screenshot.
  */
 import { buildDataPathReport, buildDataPathStatus } from '../../../../src/features/data-path-probe/report.ts'
-import { buildNodeAssignedAnnotations } from '../../../../src/findings/node-assigned-event.ts'
+import type { Incident } from '../../../../src/findings/incident-history.ts'
 import { createPoolExhaustedError } from '../../../../src/ipam/allocation-error.ts'
 import { ADDRESS_ASSIGNED_CONDITION, ANNOUNCED_CONDITION } from '../../../../src/ipam/service-status.ts'
 import * as resources from '../../../../src/kube/api-resources.ts'
@@ -19,7 +19,10 @@ import {
 } from '../../../framework/builders/model/kube-objects.ts'
 import { FakeCommandContext } from '../../../framework/fake/cli-context.ts'
 import { buildLoadBalancer, publishReport } from '../../../framework/fake/diagnosed-cluster.ts'
+import { buildHistory, buildHistoryConfigMap, buildIncident } from '../../../framework/fake/incidents.ts'
 
+export const NOW_MS = Date.parse('2027-01-12T09:41:27Z')
+export const HOUR_MS = 3_600_000
 const NODES = ['node-1', 'node-2', 'node-3']
 const ROUTERS = { 'tor-a': '10.0.0.253', 'tor-b': '10.0.0.254' }
 const PEERS = Object.entries(ROUTERS).map(([name, peerAddress]) => buildPeerObject(name, { peerAddress }))
@@ -76,7 +79,7 @@ export function createExampleCluster(serviceCount = SERVICES.length): FakeComman
   const extra = Array.from({ length: serviceCount - SERVICES.length }, (_, index) => buildExtraService(index))
   const services = [...SERVICES.slice(0, serviceCount), ...extra]
   const isLarge = extra.length > 0
-  context.clock.stepWallClock(Date.parse('2027-01-12T09:41:27Z') - context.clock.wallMs())
+  context.clock.stepWallClock(NOW_MS - context.clock.wallMs())
   context.cluster.setLeader()
   publishReport(context, { redactedObjects: PEERS })
   for (const peer of PEERS) api.put(resources.BGP_PEERS, peer)
@@ -93,11 +96,13 @@ export function createExampleCluster(serviceCount = SERVICES.length): FakeComman
   api.put(resources.BGP_ADVERTISEMENTS, buildBgpAdvertisement('public', { ipAddressPools: ['public'], communities }))
   for (const node of NODES) putNode(context, node, { services, hasSessionDown: isLarge && node === 'node-2' })
   for (const service of services) putService(context, service)
-  putMove(context, { key: 'dns/pihole', node: 'node-1', agesS: [1900, 712] })
-  putMove(context, { key: 'dns/pihole', node: 'node-3', agesS: [1154] })
-  for (const [index, { key, node }] of extra.entries()) {
-    if (node) putMove(context, { key, node, agesS: [3000, 2000, 1000, 400 + index] })
-  }
+
+  const moved = [{ name: 'monitoring/grafana', effect: 'moved', to: 'node-1', gapMilliseconds: 480 }] as const
+  const drain = { kind: 'planned', cause: 'drained', node: 'node-2', message: 'node-2 was drained' } as const
+  putIncidents(context, [
+    buildIncident({ node: 'node-3', startMs: NOW_MS - 6.5 * HOUR_MS, durationMs: 252_000, services: moved }),
+    buildIncident({ ...drain, startMs: NOW_MS - 19 * HOUR_MS, durationMs: 4 * HOUR_MS }),
+  ])
   return context
 }
 
@@ -107,7 +112,8 @@ export function createPowerCutCluster(): FakeCommandContext {
   const { api } = context.cluster
   const key = 'monitoring/grafana'
   putService(context, { key, pool: 'lan', ips: ['10.0.0.128'], node: 'node-1' })
-  putMove(context, { key, node: 'node-1', agesS: [19] })
+  const services = [{ name: key, effect: 'moved', to: 'node-1', gapMilliseconds: 480 }] as const
+  putIncidents(context, [buildIncident({ node: 'node-3', startMs: NOW_MS - 20_000, durationMs: null, services })])
 
   const [code, message] = ['speakerUnreachable', 'The speaker on node-3 does not answer.']
   const status = {
@@ -202,22 +208,7 @@ function putService({ cluster: { api }, clock }: FakeCommandContext, service: Ex
   }
 }
 
-/** Writes the Events of the failovers to a node that happened at these ages. */
-function putMove(
-  { cluster: { api }, clock }: FakeCommandContext,
-  { key, node, agesS }: Readonly<{ key: string; node: string; agesS: readonly number[] }>,
-): void {
-  const [namespace = '', name = ''] = key.split('/')
-  const from = node === 'node-3' ? 'node-1' : 'node-3'
-
-  for (const ageS of agesS) {
-    const time = formatApiTime(clock.wallMs() - ageS * 1000)
-    const move = { time, from, cause: 'speakerDied', message: `${from} stopped responding`, gapMilliseconds: 480 }
-    const annotations = buildNodeAssignedAnnotations({ node, protocol: 'layer2', move })
-    api.put(resources.EVENTS, {
-      metadata: { namespace, name: `${name}.${ageS}`, annotations },
-      involvedObject: { kind: 'Service', namespace, name },
-      reason: 'nodeAssigned',
-    })
-  }
+/** Stores a history whose recording began two months ago. */
+export function putIncidents({ cluster: { api } }: FakeCommandContext, incidents: readonly Incident[]): void {
+  api.put(resources.CONFIG_MAPS, buildHistoryConfigMap(buildHistory(incidents, { since: '2026-11-12T08:00:00Z' })))
 }

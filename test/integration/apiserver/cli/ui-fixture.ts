@@ -3,7 +3,6 @@
  * Provides a small, partly unhealthy cluster for the web UI tests, including the status objects that speakers would
  * write.
  */
-import { buildNodeAssignedAnnotations } from '../../../../src/findings/node-assigned-event.ts'
 import type { ApiClient, Manifest } from '../../../framework/apiserver/api-client.ts'
 import type { ApiServer } from '../../../framework/apiserver/api-server.ts'
 import { applyCrds, applyManifests } from '../../../framework/apiserver/apply-manifests.ts'
@@ -102,7 +101,7 @@ export async function createAnnouncedServices(server: ApiServer): Promise<void> 
 
 type Announcement = Readonly<{ name: string; node: string; peers: readonly string[] }>
 
-/** Writes the status object and the Event with which a speaker reports that it announces a Service. */
+/** Writes the status object with which a speaker reports that it announces a Service. */
 export async function recordAnnouncement(client: ApiClient, { name, node, peers }: Announcement): Promise<void> {
   const isBgp = peers.length > 0
   const labels = { 'metallb.io/node': node, 'metallb.io/service-name': name, 'metallb.io/service-namespace': 'default' }
@@ -112,23 +111,6 @@ export async function recordAnnouncement(client: ApiClient, { name, node, peers 
   await client.create(made)
   const status = { node, serviceName: name, serviceNamespace: 'default' }
   await client.patchStatus(made, isBgp ? { ...status, peers } : { ...status, lastMove: {} })
-  const at = new Date().toISOString().replace(/\.\d+/, '')
-  const move = isBgp ? undefined : { time: at, from: 'worker-4', cause: 'drained', message: 'worker-4 is drained' }
-  await client.create({
-    apiVersion: 'v1',
-    kind: 'Event',
-    metadata: {
-      name: `${name}.${node}`,
-      namespace: 'default',
-      annotations: buildNodeAssignedAnnotations({ node, protocol: isBgp ? 'bgp' : 'layer2', move }),
-    },
-    involvedObject: { apiVersion: 'v1', kind: 'Service', namespace: 'default', name },
-    type: 'Normal',
-    reason: 'nodeAssigned',
-    message: `announcing from node "${node}" with protocol "${isBgp ? 'bgp' : 'layer2'}"`,
-    firstTimestamp: at,
-    lastTimestamp: at,
-  })
 }
 
 /** Creates a BGPSessionState. The session between worker-2 and tor-b is down. */

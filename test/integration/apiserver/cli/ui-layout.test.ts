@@ -68,7 +68,7 @@ async function openPage(t: TestContext, view: View): Promise<Page> {
   page.on('pageerror', (error) => assert.fail(error))
   page.on('console', (message) => assert.notEqual(message.type(), 'error', message.text()))
   await page.goto(pathToFileURL(getExportPath(services)).href + hash)
-  await page.locator('#move-list p').waitFor()
+  await page.locator('#timeline p').first().waitFor()
   await page.locator('path').first().waitFor({ state: 'attached' })
   // The rows of the Service list are laid out only when they come into view.
   await page.evaluate('new Promise((resolve) => requestAnimationFrame(() => requestAnimationFrame(resolve)))')
@@ -79,7 +79,6 @@ test("the UI shows exactly one problem in the cluster of the README's screenshot
   const page = await openPage(t, { services: 7, hash: '#service/vpn/wireguard' })
   await page.screenshot({ path: join(DIRECTORY, 'readme.png'), clip: { x: 0, y: 0, width: 1280, height: 790 } })
   assert.equal(await page.locator('#summary').innerText(), 'Found 1 error; 6 of 7 Services are announced.')
-  assert.equal(await page.locator('#recent-moves').isVisible(), false)
 })
 
 for (const width of [390, 1440]) {
@@ -90,8 +89,8 @@ for (const width of [390, 1440]) {
     assert.match(await page.locator('.problem h3').first().innerText(), /node-3/)
     assert.deepEqual(await page.locator('#map .bad .title').allInnerTexts(), ['node-3'])
 
-    const move = page.locator('#recent-moves li')
-    assert.match(await move.innerText(), /monitoring\/grafana → node-1/)
+    const move = page.locator('#last-failure')
+    assert.match(await move.innerText(), /node-3 stopped responding \(ongoing.*monitoring\/grafana moved to node-1/)
     const box = await move.boundingBox()
     assert.ok(box && box.y + box.height < (HEIGHT_BY_WIDTH.get(width) ?? 0))
   })
@@ -203,7 +202,7 @@ async function followLinks(page: Page, selector: string): Promise<Readonly<{ cou
 test('a snapshot of 53 Services explains each of them, and every node, pool and router', async (t) => {
   const page = await openPage(t, { services: 'troubled' })
 
-  assert.deepEqual(await followLinks(page, 'main a'), { count: 53 + 3 + 4 + 2, unexplained: [] })
+  assert.deepEqual(await followLinks(page, 'main a:not(.track a)'), { count: 53 + 3 + 4 + 2, unexplained: [] })
   assert.doesNotMatch(await page.locator('header').innerText(), /leaves out/)
 })
 

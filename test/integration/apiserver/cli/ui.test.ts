@@ -50,7 +50,7 @@ let uiUrl: string
 
 before(async () => {
   const path = await buildWebUi()
-  assert.ok(readFileSync(path).length < 60_000)
+  assert.ok(readFileSync(path).length < 70_000)
   mkdirSync(SCREENSHOT_DIRECTORY, { recursive: true })
   server = await startApiServer()
   await configureUiCluster(server)
@@ -98,7 +98,6 @@ test('the UI lists unhealthy Services first, and a click shows the cause and a s
 test("the UI's map shows the path of the selected Service and the BGP session that is down", async () => {
   const page = await openPage(`${uiUrl}#service/default/api`)
   await page.locator('#map', { hasText: /tor-b\s*✕ 2 of 3 sessions up/ }).waitFor()
-  await page.locator('#moves', { hasText: /default\/api\s*→ worker-2/ }).waitFor()
   await page.locator('path.on').nth(1).waitFor({ state: 'attached' })
   assert.equal(await page.locator('path.on').count(), 2)
   assert.equal(await page.locator('path.down').count(), 1)
@@ -227,7 +226,7 @@ async function openControlledPage(hash: string) {
   await page.clock.install()
   await page.route('**/api/v1/status', (route) => route.fulfill({ json: { ...status, at: new Date().toISOString() } }))
   await page.goto(uiUrl + hash)
-  await page.locator('#move-list p').waitFor()
+  await page.locator('#timeline p').first().waitFor()
   return { page, status }
 }
 
