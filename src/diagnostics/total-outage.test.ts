@@ -43,6 +43,22 @@ const CASES: readonly Readonly<{ name: string; incidents: readonly Incident[]; f
       incidents: [build(1, { effect: 'moved' }), down(9, 5)],
       expected: 'at least 5',
     },
+    {
+      name: 'does not place the sum of several gaps at the start of the last one',
+      incidents: [build(100, { gapMilliseconds: 60, since: new Date(500).toISOString() })],
+      fromMs: 400,
+      expected: 'at least 0',
+    },
+    {
+      name: 'adds a move and a later outage of one incident',
+      incidents: [{ ...down(100, 0), services: [...down(100, 5).services, ...down(300, 50).services] }],
+      expected: '55',
+    },
+    {
+      name: 'is complete if an incident omits only rerouted Services',
+      incidents: [build(1, { name: 'a/b', effect: 'rerouted' }, { omittedServices: 900 })],
+      expected: '0',
+    },
     { name: 'ignores a rerouted Service', incidents: [build(1, { effect: 'rerouted' })], expected: '0' },
     { name: 'ignores other Services', incidents: [build(1, { name: 'a/b', gapMilliseconds: 5 })], expected: '0' },
     {

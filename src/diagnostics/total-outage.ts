@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Adds up the time for which no node announced a Service. */
-import type { AffectedService, Incident } from '../findings/incident-history.ts'
+import { type AffectedService, type Incident, MAX_SERVICES_PER_INCIDENT } from '../findings/incident-history.ts'
+import { measureGapMs } from '../findings/incident-text.ts'
 
 /** `milliseconds` is a lower bound unless `isComplete`. It leaves out `unknownGaps`, which were not measured. */
 export type TotalOutage = Readonly<{ milliseconds: number; isComplete: boolean; unknownGaps: number }>
@@ -19,13 +20,9 @@ export function computeTotalOutage(
   name: string,
   { fromMs, nowMs }: Readonly<{ fromMs: number; nowMs: number }>,
 ): TotalOutage {
-  const entries = incidents.flatMap((incident) =>
-    incident.services.flatMap((row) => (row.name === name && row.effect !== 'rerouted' ? { incident, row } : [])),
-  )
-  const unknownGaps = entries.filter(
-    ({ row }) => row.gapMilliseconds === undefined && !(row.isDown && row.since),
-  ).length
-  const outages = entries.flatMap(({ incident, row }) => listOutages(incident, row, nowMs))
+  const listRows = ({ services }: Incident) => services.filter((row) => hasGap(row, name))
+  const outages = incidents.flatMap((incident) => listOutages(incident, listRows(incident), nowMs))
+  const unknownGaps = incidents.flatMap(listRows).filter((row) => measureGapMs(row, nowMs) === undefined).length
 
   let milliseconds = 0
   let isComplete = unknownGaps === 0 && !incidents.some((incident) => mayOmitService(incident, name))
@@ -49,24 +46,35 @@ export function computeTotalOutage(
   return { milliseconds, isComplete, unknownGaps }
 }
 
-/** Reports whether an incident may have affected a Service that it does not list, for lack of space. */
+/** Reports whether an incident may have interrupted a Service that it does not list, for lack of space. */
 export function mayOmitService({ omittedServices, services }: Incident, name: string): boolean {
-  return Boolean(omittedServices) && !services.some((row) => row.name === name)
+  if (!omittedServices || services.some((row) => hasGap(row, name))) return false
+
+  // Rerouted Services are omitted first. Others are omitted beside them only from a list that is nearly full.
+  const omitsOnlyRerouted =
+    services.length < MAX_SERVICES_PER_INCIDENT / 2 && services.some(({ effect }) => effect === 'rerouted')
+  return !omitsOnlyRerouted
 }
 
-/** Returns the measured outages of a Service in one incident: those that have ended, and the one that lasts. */
-function listOutages({ start, end = start, count = 1 }: Incident, row: AffectedService, nowMs: number): Outage[] {
-  const { since = start, isDown, gapMilliseconds: gapMs = 0 } = row
-  const sinceMs = Date.parse(since)
+function hasGap(row: AffectedService, name: string): boolean {
+  return row.name === name && row.effect !== 'rerouted'
+}
 
-  // `since` is the start of the last outage. Earlier ones lie anywhere between the start of the incident and that time.
-  const hasEarlierOutages = isDown ?? count > 1
-  const startMs = hasEarlierOutages ? Date.parse(start) : sinceMs
-  const latestEndMs = count > 1 && !isDown ? Date.parse(end) : sinceMs
-  const ended = { startMs, endMs: Math.max(latestEndMs, startMs + gapMs), gapMs }
+/** Returns the measured outages in one Service's rows of an incident: all that have ended, and the one that lasts. */
+function listOutages({ start, end, count }: Incident, rows: readonly AffectedService[], nowMs: number): Outage[] {
+  const startMs = Date.parse(start)
+  const gapMs = rows.reduce((sum, { gapMilliseconds = 0 }) => sum + gapMilliseconds, 0)
 
-  const lasting = isDown && row.since ? [{ startMs: sinceMs, endMs: nowMs, gapMs: nowMs - sinceMs }] : []
-  return [ended, ...lasting].filter((outage) => outage.gapMs > 0)
+  // A gap may be the sum of several outages, of which only the last has its start in `since`.
+  const latestEndsMs = rows.map(({ since = start, isDown, gapMilliseconds = 0 }) => {
+    if (isDown) return Date.parse(since)
+    return count && end ? Date.parse(end) : Date.parse(since) + gapMilliseconds
+  })
+  const ended = { startMs, endMs: Math.max(startMs + gapMs, ...latestEndsMs), gapMs }
+
+  const downSinceMs = Date.parse(rows.find(({ isDown }) => isDown)?.since ?? '')
+  const lasting = { startMs: downSinceMs, endMs: nowMs, gapMs: nowMs - downSinceMs }
+  return [ended, lasting].filter((outage) => outage.gapMs > 0)
 }
 
 function measureUptimeMs({ startMs, endMs, gapMs }: Outage): number {
