@@ -38,11 +38,11 @@ const CASES: readonly (readonly [Parameters<typeof buildIncident>[0], string])[]
   [{ services: [], omittedServices: 4000 }, `${DEATH}; 4000 affected Services not listed`],
   [
     { services: [], isEndEstimated: true, podsStayedMilliseconds: 48_120 },
-    'node-1 stopped responding (lasted at most 1 min); no announcement changed; its Pods stayed in their Services for 48.12 s',
+    "node-1 stopped responding (lasted at most 1 min); no announcement changed; the node's Pods stayed in their Services for 48.12 s",
   ],
   [
     { services: [], podsStayedThroughout: true, podsStayedMilliseconds: 60_000 },
-    `${DEATH}; no announcement changed; its Pods stayed in their Services throughout`,
+    `${DEATH}; no announcement changed; the node's Pods stayed in their Services throughout`,
   ],
   [{ cause: 'later', durationMs: 0, count: 2 }, 'later; no announcement changed; the sum of 2 outages'],
 ]

@@ -36,9 +36,9 @@ export function describeImpact(incident: Incident, nowMs: number): string {
   if (count > 1) clauses.push(`the sum of ${count} outages`)
 
   if (podsStayedThroughout) {
-    clauses.push('its Pods stayed in their Services throughout')
+    clauses.push("the node's Pods stayed in their Services throughout")
   } else if (podsStayedMilliseconds !== undefined) {
-    clauses.push(`its Pods stayed in their Services for ${formatPreciseDuration(podsStayedMilliseconds)}`)
+    clauses.push(`the node's Pods stayed in their Services for ${formatPreciseDuration(podsStayedMilliseconds)}`)
   }
   return clauses.join('; ')
 }

@@ -95,9 +95,9 @@ function buildSections(
 /** Summarizes each part of the response that applies to this cluster. */
 function summarizeResponse(response: StatusResponse, verbose: boolean): readonly SectionSummary[] {
   return [
-    summarizeLastFailure(response),
     summarizeConfiguration(response),
     summarizeServices(response),
+    summarizeLastFailure(response),
     summarizeGlobalServices(response),
     summarizeLayer2(response),
     summarizeDataPath(response),
