@@ -123,6 +123,17 @@ test('MetalLBGatewayUnreachable fires when a gateway is silent for a minute', as
   await controller.assertAlerts(moments, [{ series: 'metallb_gateway_up{gateway="192.0.2.1"}', values }])
 })
 
+test('MetalLBNodeFlapping fires while a node has three losses in the past hour, and not for two on each of two nodes', async () => {
+  const controller = new SimulatedController('192.0.2.0/27', 'minute')
+  await controller.advance(5)
+  const series = Object.entries({ a: [1, 2, 3, 3, 2], b: [2, 2, 2, 2, 2] }).map(([node, losses]) => ({
+    series: `metallb_controller_recent_node_losses{node="${node}"}`,
+    values: formatSeriesValues(losses),
+  }))
+  const moments = [...[1, 4].map((at) => ({ at, alerts: [] })), { at: 2, alerts: ['MetalLBNodeFlapping'] }]
+  await controller.assertAlerts(moments, series)
+})
+
 test('MetalLBDataPathFailed fires as a warning when a probe fails for five minutes, and not for a shorter failure', async () => {
   const controller = new SimulatedController('192.0.2.0/27', 'minute')
   const last = await controller.advance(30)

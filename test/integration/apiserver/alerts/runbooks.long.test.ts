@@ -20,6 +20,7 @@ import {
   buildService,
 } from '../../../framework/apiserver/object-builders.ts'
 import { createScratchDirectory } from '../../../framework/apiserver/scratch-directory.ts'
+import { buildHistory, buildHistoryConfigMap, buildIncident } from '../../../framework/fake/incidents.ts'
 import { mention } from '../../../framework/mention.ts'
 import { eventually } from '../../../framework/netns/poll.ts'
 import { waitForBgpSessions } from '../routers/routers-assertions.ts'
@@ -286,4 +287,15 @@ async function testControllerRunbooks(t: TestContext): Promise<void> {
       )
     },
   )
+
+  // No controller can write any longer, so this history stays.
+  await t.test('the runbook of a flapping node lists its losses and its speaker', async () => {
+    const losses = [1, 2, 3].map((minutes) => buildIncident({ startMs: Date.now() - minutes * 120_000 }))
+    await cluster.client.apply({ apiVersion: 'v1', kind: 'ConfigMap', ...buildHistoryConfigMap(buildHistory(losses)) })
+    await assertRunbookFindsCause(
+      'MetalLBNodeFlapping',
+      mention('node-1 stopped responding', '3 incidents of node-1', 'RESTARTS', 'speaker-node-1'),
+      { placeholders: { NODE: 'node-1' } },
+    )
+  })
 }

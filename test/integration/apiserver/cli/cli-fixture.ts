@@ -87,6 +87,8 @@ export class CliFixture {
     await waitForObject(client, pending, (one) => JSON.stringify(one).includes('AddressAssigned'), 'it has a condition')
     const report = { path: `/api/v1/namespaces/${NAMESPACE}/configmaps`, name: 'metallb-controller-report' }
     await waitForObject(client, report, (one) => one !== undefined, 'the controller has published its report')
+    const history = { ...report, name: 'metallb-history' }
+    await waitForObject(client, history, (one) => one !== undefined, 'the controller has begun the history')
   }
 
   /** Returns the path of a user's kubeconfig, whose context `lab` has the namespace `default`. */
