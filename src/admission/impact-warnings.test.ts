@@ -239,6 +239,13 @@ const CASES: Readonly<{
     warning: null,
   },
   {
+    name: 'a BGP session is reset whose router may be the gateway that the other BGPPeer skips',
+    others: [buildPeer('rack', { peerAddress: undefined, dynamicAddress: 'IPv4DefaultGateway' })],
+    old: buildPeer('tor'),
+    updated: buildPeer('tor', { holdTime: '30s' }),
+    warning: /^All BGP sessions of node n are reset with this change of BGPPeer tor/,
+  },
+  {
     name: 'a BGPPeer changes without a reset',
     others: [],
     old: buildPeer('tor'),

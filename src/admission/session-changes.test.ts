@@ -39,12 +39,14 @@ function describeChanges(before: Objects, after: Objects): string[] {
 }
 
 const UNNUMBERED = { peerAddress: undefined, interface: 'eth0' }
+const GATEWAY = { peerAddress: undefined, dynamicAddress: 'IPv4DefaultGateway' }
 const DYNAMIC = { peerASN: undefined, dynamicASN: 'external' }
 
 /** For each field: the fields that both versions have, and its new value. `keepsWith` are fields that avoid the reset. */
 const EDITS: readonly Readonly<{ field: string; value: unknown; base?: object; keepsWith?: object }>[] = [
   { field: 'peerAddress', value: '192.0.2.2' },
   { field: 'interface', value: 'eth1', base: UNNUMBERED },
+  { field: 'dynamicAddress', value: 'IPv6DefaultGateway', base: GATEWAY },
   { field: 'peerPort', value: 1179 },
   { field: 'sourceAddress', value: '192.0.2.11' },
   { field: 'vrf', value: 'red' },
@@ -106,6 +108,18 @@ const WITH_SECRET = buildPeer({ passwordSecret: { name: 's' } })
 
 const CASES = [
   { name: 'a deleted peer', before: [buildPeer({})], after: [], expected: ['end a,b'] },
+  {
+    name: 'dynamicAddress in the place of peerAddress, which need not be the gateway',
+    before: [buildPeer({})],
+    after: [buildPeer(GATEWAY)],
+    expected: ['reset a,b peerAddress,dynamicAddress'],
+  },
+  {
+    name: 'a renamed peer with dynamicAddress',
+    before: [buildPeer(GATEWAY)],
+    after: [buildPeer(GATEWAY, 'rack', { 'metallb.io/replaces': 'tor' })],
+    expected: [],
+  },
   { name: 'a new peer', before: [], after: [buildPeer({})], expected: [] },
   {
     name: 'a default that is spelled out',

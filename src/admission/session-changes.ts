@@ -9,11 +9,10 @@ import type { ConfigModel } from '../model/config/config-model.ts'
 import { parseReplacedNames } from '../model/config/replaces-annotation.ts'
 import { BGP_PEER_API_V1BETA2, convertBgpPeer } from '../model/peer/convert-bgp-peer-version.ts'
 import { DEFAULT_PASSWORD_SECRET_KEY } from '../model/peer/parse-bgp-password.ts'
-import type { Peer } from '../model/peer/peer.ts'
+import { formatPeerTarget, type Peer } from '../model/peer/peer.ts'
 import { describePeerEndpoint } from '../model/peer/peer-conflicts.ts'
 import { hasUnknownPassword } from '../model/peer/redact-bgp-passwords.ts'
 import type { BGPPeerSpec } from '../model/resources.generated.ts'
-import { formatIp } from '../net/ip.ts'
 import { buildDialOptions, buildSessionConfig } from '../plan/bgp-session.ts'
 
 /** A configuration, and the objects from which it was loaded. */
@@ -34,6 +33,7 @@ export type SessionChange = Readonly<{
 const SPEC_FIELDS = new Map<keyof Peer, readonly (keyof BGPPeerSpec)[]>([
   ['address', ['peerAddress']],
   ['interface', ['interface']],
+  ['dynamicAddress', ['dynamicAddress']],
   ['port', ['peerPort']],
   ['sourceAddress', ['sourceAddress']],
   ['vrf', ['vrf']],
@@ -141,5 +141,5 @@ function interruptsSession(before: Peer, after: Peer): boolean {
 /** Builds the settings of a session, with fixed stand-ins for what each node finds out by itself. */
 function buildSettings(peer: Peer): BgpSessionSettings {
   const config = buildSessionConfig(peer, { node: '', routerId: Number(peer.routerId?.bits ?? 0) })
-  return { config, dial: buildDialOptions(peer, peer.address ? formatIp(peer.address) : `%${peer.interface}`) }
+  return { config, dial: buildDialOptions(peer, formatPeerTarget(peer)) }
 }

@@ -14,6 +14,7 @@ export type BgpNotDialingReason = Readonly<{
     | 'notListening'
     | 'sourceAddressMissing'
     | 'noNeighbor'
+    | 'noDefaultGateway'
     | 'interfaceMissing'
     | 'waitsForBfd'
     | 'nodeLeaving'

@@ -58,8 +58,8 @@ export class BgpPeerRenameTracker {
 }
 
 /**
- * Returns the name of the BGPPeer to which a session belongs. A BGPPeer with several routers on its interface has
- * sessions named `NAME`, `NAME%2` and so on.
+ * Returns the name of the BGPPeer to which a session belongs. A BGPPeer with several routers on its interface, or
+ * several default gateways, has sessions named `NAME`, `NAME%2` and so on.
  */
 export function getBgpPeerNameOfSession(session: string): string {
   const separatorIndex = session.indexOf('%')

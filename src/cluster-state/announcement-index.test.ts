@@ -145,6 +145,20 @@ test('AnnouncementIndex reports a BGP announcement while any listed BGPPeer has 
   }
 })
 
+test('AnnouncementIndex reports a BGP announcement while the node has a session with one of its gateways', () => {
+  const { announcers, takeChanges } = createFixture()
+  const down = buildSession('node-1', 'tor')
+  const up = { ...buildSession('node-1', 'tor', 'Established'), metadata: { name: 'second-gateway' } }
+  relist(announcers.sessions, down)
+  relist(announcers.createStatusStore('bgp'), buildStatus('one', 'web', withPeers('tor')))
+
+  relist(announcers.sessions, down, up)
+  assert.deepEqual([takeChanges(), announcers.getDownSessions('default/web').all], [['default/web begins'], []])
+
+  relist(announcers.sessions, down)
+  assert.deepEqual(takeChanges(), ['default/web ends'])
+})
+
 test('AnnouncementIndex lists down sessions of reachable nodes and flags Services with only inactive status objects', () => {
   const { announcers } = createFixture()
   relist(

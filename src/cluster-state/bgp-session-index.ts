@@ -33,12 +33,16 @@ const SessionStatus = lenientObject({
 } satisfies EntriesOf<BGPSessionStateStatus>)
 const SessionState = lenientObject({ metadata: lenientObject({ name: RawText }), status: SessionStatus })
 
+const formatKey = ({ node, peer }: DownBgpSession) => `${node} ${peer}`
+
 /** Reflector store that tracks which BGP sessions are established, by node and BGPPeer. */
 export class BgpSessionIndex implements ObjectStore {
-  /** All sessions, keyed by BGPSessionState name. There is only one per BGPPeer and node. */
+  /** All sessions, keyed by BGPSessionState name. A node has one for each BGPPeer, or for each default gateway. */
   readonly #all = new Map<string, Session>()
   /** The sessions that are not established, keyed by BGPSessionState name. */
   readonly #down = new Map<string, DownBgpSession>()
+  /** The names of the established sessions, keyed by node and BGPPeer. No entry is empty. */
+  readonly #upNames = new Map<string, Set<string>>()
   readonly #hooks: BgpSessionIndexHooks
 
   constructor(hooks: BgpSessionIndexHooks) {
@@ -47,11 +51,12 @@ export class BgpSessionIndex implements ObjectStore {
 
   /** Returns whether the session between the node and the BGPPeer is known to be down. */
   isDown(node: string, peer: string): boolean {
-    return this.#down.values().some((session) => session.node === node && session.peer === peer)
+    return this.listDown().some((session) => session.node === node && session.peer === peer)
   }
 
-  listDown(): Iterable<DownBgpSession> {
-    return this.#down.values()
+  /** Returns the sessions that are down, except where the node reaches another default gateway of the same BGPPeer. */
+  listDown(): IteratorObject<DownBgpSession> {
+    return this.#down.values().filter((session) => !this.#upNames.has(formatKey(session)))
   }
 
   /**
@@ -105,13 +110,22 @@ export class BgpSessionIndex implements ObjectStore {
     const downBefore = this.#down.get(name)
     const downNow = session?.isDown ? session : undefined
 
+    const before = this.#all.get(name)
+    if (before) {
+      const names = this.#upNames.get(formatKey(before))
+      names?.delete(name)
+      if (names?.size === 0) this.#upNames.delete(formatKey(before))
+    }
+    if (session && !downNow) this.#upNames.getOrInsert(formatKey(session), new Set()).add(name)
+
     if (session) this.#all.set(name, session)
     else this.#all.delete(name)
 
     if (downNow) this.#down.set(name, downNow)
     else this.#down.delete(name)
 
-    for (const node of new Set([downBefore?.node, downNow?.node])) {
+    const sibling = this.#down.values().find(({ node }) => node === (session ?? before)?.node)
+    for (const node of new Set([downBefore?.node, downNow?.node, sibling?.node])) {
       if (node !== undefined) this.#hooks.onChange(node)
     }
     this.#hooks.onCountsChanged()

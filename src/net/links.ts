@@ -95,6 +95,12 @@ export type DefaultNextHop = Readonly<{
   ruleSources: readonly (Cidr | null)[] | null
 }>
 
+/** Returns the next hops of the main table's default routes of one IP family that have the lowest metric. */
+export function selectMainNextHops(routes: readonly DefaultNextHop[], family: IpFamily | null): DefaultNextHop[] {
+  const main = routes.filter((route) => route.ruleSources === null && route.family === family)
+  return main.filter(({ metric }) => main.every((other) => other.metric >= metric))
+}
+
 /** The outgoing interface of a route, and its gateway unless it has none of the same IP family. */
 export type RouteEgress = Readonly<{ link: string; gateway: Ip | null }>
 
@@ -157,6 +163,8 @@ export interface LinkMonitor {
    * every change of the result, because gateway routes change too often on a node.
    */
   lookUpRoute(query: RouteQuery): KernelRoute | null
+  /** Reads the default routes of all tables, or returns null if that fails. `onChange` does not report their changes. */
+  listDefaultRoutes(): readonly DefaultNextHop[] | null
   /**
    * Registers a listener that is called after each change, once for simultaneous changes. It stays registered until
    * `close`.

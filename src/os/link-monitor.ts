@@ -5,13 +5,13 @@
  */
 import { isDeepStrictEqual } from 'node:util'
 import { OperationalError } from '../lib/errors.ts'
-import type { KernelRoute, Link, LinkMonitor, RouteQuery } from '../net/links.ts'
+import type { DefaultNextHop, KernelRoute, Link, LinkMonitor, RouteQuery } from '../net/links.ts'
 import { createSystemError } from './errors.ts'
 import { loadNativeAddon, type NativeHandle } from './native-addon.ts'
 import { decodeLinks, dropDumpOfOtherFamily, isDumpInterrupted, LINK_DUMP_REQUESTS } from './netlink.ts'
 import { rereadPodLink } from './pod-links.ts'
 import { isVrrpRunning } from './procfs.ts'
-import { addOnLinkPrefixes, dumpDirectRoutes, lookUpRoute } from './routes.ts'
+import { addOnLinkPrefixes, dumpDefaultRoutes, dumpDirectRoutes, lookUpRoute } from './routes.ts'
 
 const NETLINK_ROUTE = 0
 /** Minimum interval between two reads of the link list during a burst of changes. */
@@ -73,6 +73,10 @@ class LinuxLinkMonitor implements LinkMonitor {
 
   lookUpRoute(query: RouteQuery): KernelRoute | null {
     return lookUpRoute(query, this.#links)
+  }
+
+  listDefaultRoutes(): readonly DefaultNextHop[] | null {
+    return dumpDefaultRoutes(this.#links)
   }
 
   onChange(listener: () => void): void {

@@ -2,7 +2,7 @@
 /** Builds the BGP routes of one Service for one peer from the Service's BGPAdvertisements. */
 import type { BgpRoute } from '../bgp/route.ts'
 import type { BgpAdvertisement, BgpCommunity } from '../model/advertisement/advertisement.ts'
-import { isIbgpPeer, type Peer } from '../model/peer/peer.ts'
+import { getPeerFamily, isIbgpPeer, type Peer } from '../model/peer/peer.ts'
 import type { Ip, IpFamily } from '../net/ip.ts'
 import { type Cidr, isSameCidr, maskIp } from '../net/prefix.ts'
 
@@ -47,8 +47,8 @@ export function doesAdvertisementTargetPeer({ peers }: BgpAdvertisement, { name 
  * Reports whether a BGP session carries an address family: the family of the peer's address, or both for
  * dualStackAddressFamily and unnumbered peers.
  */
-export function supportsFamily({ address, dualStackAddressFamily }: Peer, family: IpFamily): boolean {
-  return address === null || dualStackAddressFamily || address.family === family
+export function supportsFamily(peer: Peer, family: IpFamily): boolean {
+  return peer.dualStackAddressFamily || (getPeerFamily(peer) ?? family) === family
 }
 
 /** Returns the prefix that an advertisement announces for an address. */
@@ -82,6 +82,17 @@ const DEFAULT_LOCAL_PREF = 100
 function buildRankAttributes(rank: number, peer: Peer): Pick<BgpRoute, 'localPref' | 'med' | 'prepend'> {
   const prepend = isIbgpPeer(peer) ? [] : Array.from({ length: rank }, () => getEffectiveLocalAsn(peer))
   return { localPref: DEFAULT_LOCAL_PREF - rank, med: rank, prepend }
+}
+
+/** Exceeds the number of autonomous systems between two racks, which is five in a Clos network with three tiers. */
+const BACKUP_PREPEND_COUNT = 8
+
+/** Returns a route with attributes that make routers use it only if they know no path to another node. */
+export function buildBackupRoute(route: BgpRoute, peer: Peer): BgpRoute {
+  if (isIbgpPeer(peer)) return { ...route, localPref: 0 }
+
+  const added = Array.from({ length: BACKUP_PREPEND_COUNT }, () => getEffectiveLocalAsn(peer))
+  return { ...route, prepend: [...added, ...route.prepend] }
 }
 
 /**

@@ -4,7 +4,7 @@
 import type { BgpSessionConfig } from '../bgp/capability-negotiation.ts'
 import type { AddressFamily } from '../bgp/codec/message-types.ts'
 import type { BgpDialOptions } from '../bgp/peer-config.ts'
-import { DEFAULT_HOLD_TIME_MS, type Peer } from '../model/peer/peer.ts'
+import { DEFAULT_HOLD_TIME_MS, getPeerFamily, type Peer } from '../model/peer/peer.ts'
 import { formatIp } from '../net/ip.ts'
 
 /**
@@ -19,14 +19,16 @@ export function buildSessionConfig(
   { node, routerId }: Readonly<{ node: string; routerId: number }>,
 ): BgpSessionConfig {
   const { gracefulRestart } = peer
-  const families = listAddressFamilies(peer)
+  const family = getPeerFamily(peer)
+  const families: readonly AddressFamily[] =
+    family === null || peer.dualStackAddressFamily ? ['ipv4', 'ipv6'] : [family]
 
   // An unnumbered peer is offered both families by default, but needs both only if the BGPPeer asks for dual stack.
-  const isUnnumbered = peer.address === null
+  const isUnnumbered = family === null
   const isAnyFamilyEnough = isUnnumbered && !peer.dualStackAddressFamily
 
   // IPv4 routes over an IPv6 session may need IPv6 next hops (RFC 8950).
-  const isIpv6Session = peer.address?.family !== 'ipv4'
+  const isIpv6Session = family !== 'ipv4'
 
   return {
     localAsn: peer.localAsn ?? peer.myAsn,
@@ -42,10 +44,6 @@ export function buildSessionConfig(
     gracefulRestart: gracefulRestart && { restartSeconds: Math.round(gracefulRestart.restartMs / 1000) },
     hostname: node,
   }
-}
-
-function listAddressFamilies({ address, dualStackAddressFamily }: Peer): readonly AddressFamily[] {
-  return address === null || dualStackAddressFamily ? ['ipv4', 'ipv6'] : [address.family]
 }
 
 /** Builds the socket options for connecting to a peer at `address`. */

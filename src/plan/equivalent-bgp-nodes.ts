@@ -16,8 +16,8 @@ export function groupEquivalentBgpNodes(clusterState: ClusterState): readonly (r
   const selectedNodeSets = [...ads, ...model.peers].map(({ nodes }) => nodes)
   const nodeSets = [...selectedNodeSets, ...model.peers.map((peer) => findNodesThatMayPeerWith(peer, model))]
 
-  // Nodes with equal signatures form a group. A signature has one digit per flag and then the last-resort reason, such
-  // as `00011controlPlane`.
+  // Nodes with equal signatures form a group. A signature has one digit per flag, the last-resort reason and the
+  // gateways of `dynamicAddress`, such as `00011controlPlane192.0.2.1`.
   const getSignature = (name: string) => {
     // A node whose own address is in a pool forms a group by itself, because only that node may announce the address.
     if (model.nodes.get(name)?.addresses.some((ip) => model.poolIndex.find(ip))) return `Node ${name}`
@@ -25,7 +25,8 @@ export function groupEquivalentBgpNodes(clusterState: ClusterState): readonly (r
     const { networkUnavailable = false, excluded = false, leaving = null } = model.nodes.get(name) ?? {}
     const isLeaving = leaving !== null || metadata.get(name)?.drained === true
     const flags = [networkUnavailable, excluded, isLeaving, ...nodeSets.map((nodes) => nodes.has(name))]
-    return flags.map(Number).join('') + findLastResortReason(name, clusterState)
+    const gateways = [...(metadata.get(name)?.bgpGateways ?? [])]
+    return flags.map(Number).join('') + findLastResortReason(name, clusterState) + gateways.join()
   }
 
   return [...Map.groupBy(speakers, getSignature).values()]

@@ -7,17 +7,20 @@ import { crc32 } from 'node:zlib'
 import type { PeerRoute } from '../bgp/originated-routes.ts'
 import type { BgpAdvertisement } from '../model/advertisement/advertisement.ts'
 import type { ConfigModel } from '../model/config/config-model.ts'
-import type { Peer } from '../model/peer/peer.ts'
-import { type IpFamily, isSameIp } from '../net/ip.ts'
-import { doesAdvertisementTargetPeer, supportsFamily } from './bgp-routes.ts'
+import { getPeerFamily, type Peer } from '../model/peer/peer.ts'
+import { formatIp, type Ip, type IpFamily, isSameIp, parseIp } from '../net/ip.ts'
+import { buildBackupRoute, doesAdvertisementTargetPeer, supportsFamily } from './bgp-routes.ts'
 import { assumeMetadata, createAssumption, type KnownMetadata, type MetadataByNode } from './members/known-metadata.ts'
 import { sampleMatchingNodes } from './plan-node-dependencies.ts'
 import type { ClusterState, PlanContext, PlanDependencyPredicate } from './planner-input.ts'
 import { memoize } from './shared-nodes.ts'
 
-/** Returns the 32-bit ID of a node's session with a BGPPeer in one IP family. Speakers gossip these IDs. */
-export function computeSessionId(peer: string, family: IpFamily): number {
-  return crc32(`${peer}/${family}`)
+/**
+ * Returns the 32-bit ID of a node's session with a BGPPeer in one IP family. Speakers gossip these IDs. With
+ * `dynamicAddress`, the session with each `gateway` has a second ID.
+ */
+export function computeSessionId(peer: string, family: IpFamily, gateway?: string): number {
+  return crc32(gateway ? `${peer}/${family}/${gateway}` : `${peer}/${family}`)
 }
 
 /** Reports whether a node can send routes of an IP family to a BGPPeer. A session of unknown state counts as up. */
@@ -25,6 +28,20 @@ function isSessionLive(node: string, peer: string, family: IpFamily, state: Clus
   const known = state.metadata.get(node)
   if (known?.noBgpSession) return false
   return known?.liveBgpSessions?.has(computeSessionId(peer, family)) ?? true
+}
+
+/** Reports whether a node can send routes of an IP family to one gateway of a BGPPeer with `dynamicAddress`. */
+function isGatewayLive(known: KnownMetadata | undefined, peer: string, family: IpFamily, gateway: string): boolean {
+  if (known?.noBgpSession || !known?.bgpGateways?.has(gateway)) return false
+  return known.liveBgpSessions?.has(computeSessionId(peer, family, gateway)) ?? true
+}
+
+/** Returns the gateways that a node has published for a BGPPeer with `dynamicAddress`. Other peers have none. */
+export function listPeerGateways(peer: Peer, known: KnownMetadata | undefined): readonly Ip[] {
+  if (peer.dynamicAddress === null) return []
+
+  const gateways = [...(known?.bgpGateways ?? [])].flatMap((text) => parseIp(text) ?? [])
+  return gateways.filter(({ family }) => family === getPeerFamily(peer))
 }
 
 /** Returns those of a node's routes that it can send, because their sessions are up. */
@@ -95,7 +112,16 @@ export function findNodesThatMayPeerWith(peer: Peer, model: ConfigModel): Readon
 
 /** The search for the successors of one node. `ads` are the BGPAdvertisements that select the Service, on any node. */
 type SuccessorSearch = PlanContext &
-  Readonly<{ serviceKey: string; ads: readonly BgpAdvertisement[]; isBetter(other: string): boolean }>
+  Readonly<{
+    serviceKey: string
+    ads: readonly BgpAdvertisement[]
+    /** Whether the node has no known defect, so that its route is better than none. */
+    mayServe: boolean
+    isBetter(other: string): boolean
+  }>
+
+/** The routes that a node keeps. `liveRoutes` are those of them that reach a router which needs them. */
+export type LastRoutes = Readonly<{ lastRoutes: readonly PeerRoute[]; liveRoutes: readonly PeerRoute[] }>
 
 /**
  * Returns one successor of the node, and those of its `routes` that have none. Returns null if no route has a
@@ -104,9 +130,10 @@ type SuccessorSearch = PlanContext &
 export function findLastRoutes(
   routes: readonly PeerRoute[],
   search: SuccessorSearch,
-): Readonly<{ successor: string; lastRoutes: readonly PeerRoute[] }> | null {
+): (LastRoutes & Readonly<{ successor: string }>) | null {
   const { clusterState, node } = search
-  const lastRoutes = new Set<PeerRoute>()
+  const kept = new Map<PeerRoute, PeerRoute>()
+  const unneeded = new Set<PeerRoute>()
   let successor: string | undefined
 
   for (const route of routes) {
@@ -114,18 +141,46 @@ export function findLastRoutes(
     if (!peer || !findNodesThatMayPeerWith(peer, clusterState.model).has(node)) continue
 
     const found = findSuccessor(peer, route.route.prefix.family, search)
-    if (!found) lastRoutes.add(route)
+    if (!found) kept.set(route, route)
     successor ??= found?.node
+
+    const backup = found && search.mayServe ? planBackupRoute(route, peer, search) : null
+    if (backup) kept.set(route, backup.route)
+    if (backup?.isLive === false) unneeded.add(backup.route)
 
     // A drained node without routes closes its sessions. If only they show its rack, it would then take the route
     // back. It therefore holds the routes that it cannot send.
     if (found?.isRackKnownFromSessions) {
       const liveRoutes = selectLiveRoutes(routes, search)
-      for (const other of routes) if (!liveRoutes.includes(other)) lastRoutes.add(other)
+      for (const other of routes) if (!liveRoutes.includes(other)) kept.getOrInsert(other, other)
     }
   }
 
-  return successor === undefined ? null : { successor, lastRoutes: [...lastRoutes] }
+  if (successor === undefined) return null
+
+  const lastRoutes = [...kept.values()]
+  const liveRoutes = selectLiveRoutes(lastRoutes, search).filter((route) => !unneeded.has(route))
+  return { successor, lastRoutes, liveRoutes }
+}
+
+/**
+ * A BGPPeer with `dynamicAddress` stands for many routers, which may not exchange routes. Returns a backup route if no
+ * better node serves one of this node's gateways, and whether this node has a session with such a gateway.
+ */
+function planBackupRoute({ route }: PeerRoute, peer: Peer, search: SuccessorSearch) {
+  const { metadata } = search.clusterState
+  const { family } = route.prefix
+  const reaches = (node: string, gateway: string) => isGatewayLive(metadata.get(node), peer.name, family, gateway)
+
+  const gateways = listPeerGateways(peer, metadata.get(search.node)).map(formatIp)
+  const unserved = gateways.filter((gateway) => {
+    const isBetter = (other: string) => reaches(other, gateway) && search.isBetter(other)
+    return findSender([peer], family, { ...search, isBetter }) === undefined
+  })
+  if (unserved.length === 0) return null
+
+  const isLive = unserved.some((gateway) => reaches(search.node, gateway))
+  return { route: { peer: peer.name, route: buildBackupRoute(route, peer) }, isLive }
 }
 
 /** Returns a better node that replaces this node's route of an IP family at the peer, or null if there is none. */

@@ -7,6 +7,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { BFD_PROFILE_IN_USE_CODE } from '../../src/admission/validate.ts'
+import type { BgpNotDialingReason } from '../../src/bgp/peer-config.ts'
 import { STALE_CONFIG_CODE } from '../../src/daemon/config-problem-logger.ts'
 import { GLOBAL_SERVICE_PROBLEM_CODES } from '../../src/features/fleet/policy/global-service-problems.ts'
 import { MEMBER_PROBLEM_CODES } from '../../src/features/fleet/policy/member-problems.ts'
@@ -29,6 +30,7 @@ const CODE_LISTS = {
   SCHEMA_PROBLEM_CODES,
   WEBHOOK_CODES: [BFD_PROFILE_IN_USE_CODE],
   CONFIGURATION_CODES: [STALE_CONFIG_CODE],
+  SESSION_CODES: ['noDefaultGateway'] satisfies BgpNotDialingReason['reason'][],
   MEMBER_PROBLEM_CODES,
   GLOBAL_SERVICE_PROBLEM_CODES,
 }

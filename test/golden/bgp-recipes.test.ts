@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { join } from 'node:path'
 import { test } from 'node:test'
+import { parse } from 'yaml'
 import { getNestedField, getNestedList } from '../../src/lib/unstructured.ts'
 import { formatEndpointSliceYaml, formatNodeYaml, formatServiceYaml } from '../framework/builders/manifest-builders.ts'
 import { parseCodeBlocks } from '../framework/markdown-blocks.ts'
@@ -56,3 +57,15 @@ for (const [recipe, expected] of Object.entries(ROUTES_BY_RECIPE)) {
     assert.deepEqual(routes, expected)
   })
 }
+
+test('the values for all racks in bgp.md make each node send its routes to its gateway, without a warning', () => {
+  const [values = ''] = readManifests('One BGPPeer for all racks')
+  const objects = getNestedList(parse(values), 'objects').map((object) => JSON.stringify(object))
+  const input = [CLUSTER, ...objects].join('\n---\n')
+
+  const result: unknown = JSON.parse(execFileSync(CLI, ['simulate', '-', '-o', 'json'], { input, encoding: 'utf8' }))
+
+  const [service] = getNestedList(result, 'services')
+  assert.deepEqual(getNestedField(result, 'problems'), [])
+  assert.deepEqual(getNestedList(service, 'bgp').map(formatRoute), ['a rack', 'b rack'])
+})

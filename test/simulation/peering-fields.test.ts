@@ -6,6 +6,7 @@
  * Effects on TCP and BFD are tested elsewhere: `password`, `vrf`, `ttlSecurityHops` and `port` on the wire in
  * test/integration/interop/bgp-sessions.test.ts and bgp-forwarding.test.ts; `passwordSecret` in src/model/peer/load-peers.test.ts;
  * `bfdProfile` and `ebgpMultiHop` in peering-bfd.test.ts; `passive` on the listener in bgp-speaker-listener.test.ts;
+ * `dynamicAddress` in peering-gateways.test.ts;
  * `disableMP`, `dynamicASN` and conversion in src/model/peer/load-peers.test.ts.
  */
 import assert from 'node:assert/strict'

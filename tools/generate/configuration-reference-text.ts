@@ -38,7 +38,7 @@ export const SESSION_RESET_SECTION = `
 
 | field | does an edit reset the sessions? |
 |---|---|
-| \`peerAddress\`, \`interface\`, \`peerPort\`, \`sourceAddress\`, \`vrf\`, \`ttlSecurityHops\` | Yes. |
+| \`peerAddress\`, \`interface\`, \`dynamicAddress\`, \`peerPort\`, \`sourceAddress\`, \`vrf\`, \`ttlSecurityHops\` | Yes. |
 | \`peerASN\`, \`dynamicASN\`, \`localASN\`, \`routerID\`, \`holdTime\`, \`dualStackAddressFamily\`, \`enableGracefulRestart\`, \`gracefulRestart\` | Yes. |
 | \`password\`, \`passwordSecret\` | Yes, if the password changes. An edit of the Secret does so too. |
 | \`myASN\` | Yes, unless \`localASN\` is set. |

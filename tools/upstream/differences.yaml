@@ -12,6 +12,7 @@
     - crd BFDProfile/v1beta1.spec.strictStart is not in MetalLB
     - crd BGPAdvertisement/v1beta1.spec.asPrepend is not in MetalLB
     - crd BGPAdvertisement/v1beta1.spec.med is not in MetalLB
+    - crd BGPPeer/v1beta2.spec.dynamicAddress is not in MetalLB
     - crd BGPPeer/v1beta2.spec.gracefulRestart is not in MetalLB
     - crd BGPPeer/v1beta2.spec.passive is not in MetalLB
     - crd BGPPeer/v1beta2.spec.passwordSecret.key is not in MetalLB

@@ -813,7 +813,7 @@ spec:
             type: object
           spec:
             description: How nodes connect to the peer. Set myASN, either peerASN
-              or dynamicASN, and either peerAddress or interface.
+              or dynamicASN, and one of peerAddress, interface and dynamicAddress.
             properties:
               bfdProfile:
                 description: 'Name of the BFDProfile. With BFD, a failed peer is detected
@@ -846,6 +846,14 @@ spec:
                 enum:
                 - internal
                 - external
+                type: string
+              dynamicAddress:
+                description: 'Alpha. Each node peers with its own default gateway
+                  of this IP family, or with up to four next hops. Not with vrf. Default:
+                  none, set this, peerAddress or interface.'
+                enum:
+                - IPv4DefaultGateway
+                - IPv6DefaultGateway
                 type: string
               ebgpMultiHop:
                 description: 'Whether there are other routers between the nodes and
@@ -880,8 +888,8 @@ spec:
                 type: string
               interface:
                 description: 'Name of the network interface to which the peer is connected.
-                  The speaker finds out its address. Default: none, set either this
-                  or peerAddress.'
+                  The speaker finds out its address. Default: none, set this, peerAddress
+                  or dynamicAddress.'
                 pattern: ^\S*$
                 type: string
               keepaliveTime:
@@ -979,8 +987,8 @@ spec:
                 minimum: 0
                 type: integer
               peerAddress:
-                description: 'IP address of the peer. Default: none, set either this
-                  or interface.'
+                description: 'IP address of the peer. Default: none, set this, interface
+                  or dynamicAddress.'
                 type: string
               peerPort:
                 default: 179

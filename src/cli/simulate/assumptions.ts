@@ -64,6 +64,12 @@ const RULES: readonly AssumptionRule[] = [
       `The password of ${formatNamedList('BGPPeer', names)} is unknown. The simulation assumes that it exists, and that it changes only together with spec.passwordSecret.`,
   },
   {
+    code: 'gateways',
+    findSubjects: ({ peers }) => peers.flatMap(({ name, dynamicAddress }) => (dynamicAddress ? name : [])),
+    describe: (names) =>
+      `The gateways of ${formatNamedList('BGPPeer', names)} are unknown. The simulation assumes that each node has one of its own, and that no peerAddress names it. A new BGPPeer that does so resets the session.`,
+  },
+  {
     code: 'ipFamilies',
     findSubjects: findServicesWithOpenFamilies,
     describe: (keys) =>

@@ -72,7 +72,9 @@ export async function readLiveState(cluster: Cluster, clock: Clock): Promise<Liv
     .map((state) => ({ node: state.node, ...parseLayer2Interfaces(state) }))
     .filter(({ names }) => names.length > 0 && names.length < MAX_REPORTED_INTERFACES)
 
-  const down = (sessions ?? []).filter(({ status }) => status?.bgpStatus !== 'Established')
+  // A node with several default gateways sends routes to its BGPPeer while one of these sessions is up.
+  const byPeer = Map.groupBy(sessions ?? [], ({ status }) => `${status?.node} ${status?.bgpPeer}`)
+  const down = [...byPeer].filter(([, group]) => group.every(({ status }) => status?.bgpStatus !== 'Established'))
   return {
     objects: toManifestObjects(objects),
     namespace,
@@ -84,7 +86,7 @@ export async function readLiveState(cluster: Cluster, clock: Clock): Promise<Liv
       ...(ignoreExcludeLabel !== null && { ignoreExcludeLb: `${ignoreExcludeLabel}` }),
     },
     reports: {
-      downSessions: new Set(down.map(({ status }) => `${status?.node} ${status?.bgpPeer}`)),
+      downSessions: new Set(down.map(([key]) => key)),
       interfaceNetworks: new Map(interfaces.map(({ node, networks }) => [node, networks])),
     },
     assumptions: classes ? [] : [UNKNOWN_FLAGS],

@@ -33,8 +33,8 @@ export function* listServiceDisruptions(before: StepSnapshot, after: StepSnapsho
       if (layer2Loss) yield buildServiceDisruption('announcement', old, layer2Loss)
 
       const remaining = has.listRouters(ip)
-      for (const [router, peer] of had.listRouters(ip)) {
-        if (remaining.has(router)) continue
+      const emptied = [...had.listRouters(ip)].filter(([router]) => !remaining.has(router))
+      for (const peer of new Set(emptied.map(([, name]) => name))) {
         const message = `The router of BGPPeer ${peer} has no route to ${ip} any more.`
         yield buildServiceDisruption('route', old, message, `BGPPeer/${peer}`)
       }

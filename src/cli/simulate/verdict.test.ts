@@ -643,3 +643,14 @@ test('simulate -o markdown fits into a comment on GitHub, and counts what it omi
   assert.ok(text.length < 65_536)
   assert.match(text, /^- and \d+ more, /m)
 })
+
+test('simulate reports a route that one node no longer sends to its default gateway, and names its assumption', async () => {
+  const both = { r1: formatPeerYaml('r1', 'dynamicAddress: IPv4DefaultGateway'), r2: '' }
+
+  const unchanged = await runGate({ both })
+  const { status, text } = await runGate({ both, git: { bgp: bgp(RACK_1) } })
+
+  assert.deepEqual([unchanged.status, status === 0], [0, false])
+  assert.match(unchanged.text, /The gateways of BGPPeer r1 are unknown/)
+  assert.match(text, /The router of BGPPeer r1 has no route to 198\.51\.100\.1 any more/)
+})

@@ -178,25 +178,33 @@ function describeInUse(inUse: readonly ExcludedAddress[]): readonly ExplainFact[
 }
 
 /** Builds the `metallb explain` report for a BGPPeer from the session states that the speakers report. */
-export function explainPeer({ name, nodes, overlapsWith }: Peer, { status }: ExplainContext): Explanation {
+export function explainPeer(
+  { name, nodes, overlapsWith, dynamicAddress }: Peer,
+  { status }: ExplainContext,
+): Explanation {
   if (nodes.size === 0 && overlapsWith) return explainReplaced(overlapsWith, 'sessions')
 
   const sessions = status.sessions?.filter(({ peer }) => peer === name) ?? null
   const up = sessions?.filter(({ state }) => state === 'Established').length ?? 0
-  const unreportedNodes = sessions ? new Set(nodes).difference(new Set(sessions.map(({ node }) => node))) : []
+  const reportingNodes = new Set(sessions?.map(({ node }) => node))
+  const unreportedNodes = sessions ? new Set(nodes).difference(reportingNodes) : []
 
   const sessionFindings = status.findings.filter(
     ({ code, concerns = [] }) => code === 'noSession' && concerns.includes(`BGPPeer ${name}`),
   )
   const objectsWithFinding = new Set(sessionFindings.flatMap(({ concerns = [] }) => concerns))
-  const facts =
-    sessions?.map((row) => buildSessionFact(row, { hasFinding: objectsWithFinding.has(`Node ${row.node}`) })) ?? []
+  const facts = (sessions ?? []).map((row) => {
+    const fact = buildSessionFact(row, { hasFinding: objectsWithFinding.has(`Node ${row.node}`) })
+    return dynamicAddress ? addGateway(fact, row, dynamicAddress) : fact
+  })
 
   const steps: ExplainStep[] = []
   if (facts.length > 0) steps.push({ title: 'Sessions', facts })
   if (up > 0) steps.push(IMPORT_POLICY_STEP)
 
-  const summary = sessions ? `${up} of ${nodes.size} sessions are established` : 'the state of its sessions is unknown'
+  // A node with several default gateways has a session with each.
+  const total = nodes.size + facts.length - reportingNodes.size
+  const summary = sessions ? `${up} of ${total} sessions are established` : 'the state of its sessions is unknown'
   return {
     ...EMPTY_EXPLANATION,
     summary: nodes.size === 0 ? 'it selects no node' : summary,
@@ -259,6 +267,23 @@ function buildSessionFact(
   return buildFact(message === '' ? 'ok' : 'note', text, node)
 }
 
+/** Names the gateway in the fact about a session. Without one, `router` repeats `dynamicAddress`, and the fact says why. */
+function addGateway(fact: ExplainFact, { router }: BgpSessionStatusRow, dynamicAddress: string): ExplainFact {
+  return router === dynamicAddress ? fact : { ...fact, text: `default gateway ${router}: ${fact.text}` }
+}
+
+function listGatewaySteps(node: string, { view, status }: ExplainContext): Explanation['steps'] {
+  const sessions = status.sessions?.filter((row) => row.node === node) ?? []
+  const facts = sessions.flatMap((row) => {
+    const dynamicAddress = view.configuration.model?.peers.find(({ name }) => name === row.peer)?.dynamicAddress
+    if (!dynamicAddress) return []
+
+    const fact = buildSessionFact(row, { hasFinding: false })
+    return { ...addGateway(fact, row, dynamicAddress), subject: `BGPPeer ${row.peer}` }
+  })
+  return facts.length === 0 ? [] : [{ title: 'Gateways', facts }]
+}
+
 /** Explains whether a node can announce addresses, and which Services it announces. */
 export function explainNode({ name }: Node, context: ExplainContext): Explanation {
   const { status } = context
@@ -270,12 +295,13 @@ export function explainNode({ name }: Node, context: ExplainContext): Explanatio
 
   const concerns = [`Node ${name}` as const, ...failing.map((service) => `Service ${service}` as const)]
   const serviceSteps = services.length === 0 ? [] : [{ title: 'Services', facts: buildServiceFacts(services) }]
+  const steps = [...serviceSteps, ...listGatewaySteps(name, context)]
 
   if (!row || !canNodeAnnounce(row)) {
     const optOutReasons = row ? listNodeOptOutReasons(row) : []
     const reasons = row?.unresponsive ? ['does not answer the other speakers'] : optOutReasons
     const reason = reasons.length === 0 ? '' : `, because it ${formatList(reasons)}`
-    return { ...EMPTY_EXPLANATION, summary: `it takes no new addresses${reason}`, concerns, steps: serviceSteps }
+    return { ...EMPTY_EXPLANATION, summary: `it takes no new addresses${reason}`, concerns, steps }
   }
 
   const isBgpOnly = listBgpOnlyNodes(status.findings).has(name)
@@ -285,7 +311,7 @@ export function explainNode({ name }: Node, context: ExplainContext): Explanatio
   const summary = `it can announce addresses${limit}${announcesClause}${failureClause}`
 
   const featureSteps = listFeatureSteps(name, isBgpOnly, context)
-  return { ...EMPTY_EXPLANATION, summary, concerns, steps: [...serviceSteps, ...featureSteps] }
+  return { ...EMPTY_EXPLANATION, summary, concerns, steps: [...steps, ...featureSteps] }
 }
 
 function listFeatureSteps(node: string, isBgpOnly: boolean, { view, cluster }: ExplainContext): Explanation['steps'] {

@@ -25,6 +25,7 @@ const withSecret = (passwordSecret: object, ...objects: KubeObject[]) => [
 ]
 const buildPeerObjects = (spec: object): KubeObject[] => [buildPeerObject('p', spec)]
 const unset = undefined
+const GATEWAY = { peerAddress: unset, dynamicAddress: 'IPv4DefaultGateway' }
 
 /** For each validation rule, an object that violates it and one that is just valid. */
 const CASES: readonly Readonly<{ name: string; objects: readonly KubeObject[]; expected: readonly string[] }>[] = [
@@ -69,6 +70,26 @@ const CASES: readonly Readonly<{ name: string; objects: readonly KubeObject[]; e
     name: 'loadConfig rejects a BGPPeer without peerAddress or interface',
     objects: buildPeerObjects({ peerAddress: unset }),
     expected: ['spec.peerAddress missingPeerAddress'],
+  },
+  {
+    name: 'loadConfig accepts dynamicAddress instead of peerAddress',
+    objects: buildPeerObjects(GATEWAY),
+    expected: [],
+  },
+  {
+    name: 'loadConfig rejects dynamicAddress together with peerAddress',
+    objects: buildPeerObjects({ ...GATEWAY, peerAddress: '192.0.2.1' }),
+    expected: ['spec.dynamicAddress conflictingPeerAddress'],
+  },
+  {
+    name: 'loadConfig rejects dynamicAddress together with interface',
+    objects: buildPeerObjects({ ...GATEWAY, interface: 'eth0' }),
+    expected: ['spec.dynamicAddress conflictingPeerAddress'],
+  },
+  {
+    name: 'loadConfig rejects dynamicAddress together with vrf',
+    objects: buildPeerObjects({ ...GATEWAY, vrf: 'red' }),
+    expected: ['spec.vrf conflictingPeerAddress'],
   },
   {
     name: 'loadConfig accepts interface instead of peerAddress',
@@ -392,6 +413,24 @@ const PAIRS: readonly Readonly<{ name: string; first: object; second: object; ex
     first: { vrf: 'red' },
     second: { vrf: 'red' },
     expected: ['BGPPeer/b spec.peerAddress peersShareAddress'],
+  },
+  {
+    name: 'loadConfig rejects two peers with the same dynamicAddress',
+    first: GATEWAY,
+    second: GATEWAY,
+    expected: ['BGPPeer/b spec.dynamicAddress peersShareAddress'],
+  },
+  {
+    name: 'loadConfig accepts a dynamicAddress for each IP family',
+    first: GATEWAY,
+    second: { ...GATEWAY, dynamicAddress: 'IPv6DefaultGateway' },
+    expected: [],
+  },
+  {
+    name: 'loadConfig accepts two peers with the same dynamicAddress and different ports',
+    first: GATEWAY,
+    second: { ...GATEWAY, peerPort: 1179 },
+    expected: [],
   },
   {
     name: 'loadConfig rejects two peers on the same interface',

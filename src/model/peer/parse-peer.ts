@@ -51,6 +51,7 @@ export function parseBgpPeer(object: KubeObject, context: BgpPeerContext, report
     localAsn: spec.localASN ?? null,
     address,
     interface: spec.interface || null,
+    dynamicAddress: spec.dynamicAddress ?? null,
     sourceAddress: spec.sourceAddress ? readIp(spec.sourceAddress, 'sourceAddress', reporter) : null,
     port: spec.peerPort ?? BGP_PORT,
     ...parseBgpTimers(spec, reporter),
@@ -68,7 +69,7 @@ export function parseBgpPeer(object: KubeObject, context: BgpPeerContext, report
   }
 
   checkSession(spec, { password: peer.password, listens: context.listens }, reporter)
-  const comparable = hasEndpoint && (address !== null || peer.interface !== null)
+  const comparable = hasEndpoint && (address !== null || !spec.peerAddress)
   return remoteAs !== null && comparable ? { ...peer, remoteAs } : null
 }
 
@@ -95,16 +96,22 @@ function parseRemoteAs(
   return peerASN || dynamicASN || null
 }
 
-/** Returns whether exactly one of peerAddress and interface is set, and reports an error otherwise. */
-function checkEndpoint({ peerAddress, interface: device }: Spec, reporter: ProblemReporter): boolean {
-  if (!peerAddress && !device) {
-    const message = 'Neither peerAddress nor interface is set. Set one of them.'
+/** Returns whether exactly one of peerAddress, interface and dynamicAddress is set, and reports an error otherwise. */
+function checkEndpoint(spec: Spec, reporter: ProblemReporter): boolean {
+  const [first, second] = (['peerAddress', 'interface', 'dynamicAddress'] as const).filter((key) => spec[key])
+
+  if (!first) {
+    const message = 'None of peerAddress, interface and dynamicAddress is set. Set one of them.'
     reporter.error('missingPeerAddress', 'spec.peerAddress', message)
-  } else if (peerAddress && device) {
-    const message = `peerAddress ${quoteUserString(peerAddress)} and interface ${quoteUserString(device)} are both set. Remove one of them.`
-    reporter.error('conflictingPeerAddress', 'spec.interface', message)
+  } else if (second) {
+    const [a, b] = [first, second].map((key) => `${key} ${quoteUserString(spec[key] ?? '')}`)
+    reporter.error('conflictingPeerAddress', `spec.${second}`, `${a} and ${b} are both set. Remove one of them.`)
+  } else if (spec.dynamicAddress && spec.vrf) {
+    const message = 'dynamicAddress reads only the main routing table. Remove vrf, or use peerAddress.'
+    reporter.error('conflictingPeerAddress', 'spec.vrf', message)
   }
-  return Boolean(peerAddress) !== Boolean(device)
+
+  return first !== undefined && second === undefined
 }
 
 /**

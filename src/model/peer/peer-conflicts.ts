@@ -7,7 +7,7 @@ import type { ReplacementGraph } from '../config/replaces-annotation.ts'
 import { formatList, formatNamedList, getNames, truncateName } from '../message-format.ts'
 import type { Node } from '../node/node.ts'
 import { haveCommonNode, selectConflictReporter } from '../node/node-overlap.ts'
-import type { Peer } from './peer.ts'
+import { formatPeerTarget, type Peer } from './peer.ts'
 
 type Context = Readonly<{ nodes: ReadonlyMap<string, Node>; replacements: ReplacementGraph; report: ProblemCollector }>
 
@@ -37,7 +37,8 @@ export function* reportPeerConflicts(
         `BGPPeer ${later.name} connects to ${endpoint} from ${where}, and so ${pluralize(earlierNames.length, 'does', 'do')} ${formatNamedList('BGPPeer', earlierNames)}. ` +
         `Keep only one of them, or give them nodeSelectors that share no node. ${remediation}`
 
-      const field = later.address ? 'spec.peerAddress' : 'spec.interface'
+      const fieldWithoutAddress = later.dynamicAddress ? 'spec.dynamicAddress' : 'spec.interface'
+      const field = later.address ? 'spec.peerAddress' : fieldWithoutAddress
       const reporter = report.forName('BGPPeer', later.name)
       const reportConflict = selectConflictReporter(reporter, { object: later, others: earlier, nodes })
       reportConflict('peersShareAddress', field, message)
@@ -51,10 +52,13 @@ function pairByNode(peers: readonly Peer[], nodes: Context['nodes']) {
 }
 
 /** Describes a peer's endpoint: its address or interface, port and VRF. A node has one BGP session per endpoint. */
-export function describePeerEndpoint({ address, interface: device, port, vrf }: Peer): string {
-  const endpoint = address ? formatIp(address) : `interface ${truncateName(device ?? '')}`
-  const vrfSuffix = vrf === null ? '' : ` in VRF ${truncateName(vrf)}`
-  return `${endpoint} port ${port}${vrfSuffix}`
+export function describePeerEndpoint(peer: Peer): string {
+  const vrfSuffix = peer.vrf === null ? '' : ` in VRF ${truncateName(peer.vrf)}`
+  return `${describeTarget(peer)} port ${peer.port}${vrfSuffix}`
+}
+
+function describeTarget(peer: Peer): string {
+  return peer.interface === null ? formatPeerTarget(peer) : `interface ${truncateName(peer.interface)}`
 }
 
 /**
@@ -81,9 +85,8 @@ export function* reportBfdConflicts(
 }
 
 function reportBfdConflict(later: Peer, earlier: Peer, { nodes, report }: Omit<Context, 'replacements'>): void {
-  const endpoint = later.address ? formatIp(later.address) : `interface ${truncateName(later.interface ?? '')}`
   const message =
-    `BGPPeer ${later.name} and BGPPeer ${earlier.name} share one BFD session with ${endpoint}, but use the different BFDProfiles ` +
+    `BGPPeer ${later.name} and BGPPeer ${earlier.name} share one BFD session with ${describeTarget(later)}, but use the different BFDProfiles ` +
     `${formatList([later.bfdProfile ?? '', earlier.bfdProfile ?? ''])}. Set the same bfdProfile in both.`
 
   const reportConflict = selectConflictReporter(report.forName('BGPPeer', later.name), {
@@ -98,7 +101,14 @@ function reportBfdConflict(later: Peer, earlier: Peer, { nodes, report }: Omit<C
  * Returns a key that is equal for peers that share a BFD session. A different source address, VRF or multihop setting
  * means a separate session.
  */
-function getBfdSessionKey({ address, interface: device, vrf, sourceAddress, ebgpMultiHop }: Peer): string {
+function getBfdSessionKey({
+  address,
+  interface: device,
+  dynamicAddress,
+  vrf,
+  sourceAddress,
+  ebgpMultiHop,
+}: Peer): string {
   const path = [sourceAddress && formatIp(sourceAddress), vrf, ebgpMultiHop]
-  return JSON.stringify([address ? formatIp(address) : null, device, ...path])
+  return JSON.stringify([address ? formatIp(address) : dynamicAddress, device, ...path])
 }

@@ -4,7 +4,7 @@
  * no I/O.
  */
 
-import type { Peer } from '../../model/peer/peer.ts'
+import { formatPeerTarget, type Peer } from '../../model/peer/peer.ts'
 import { describePeerEndpoint } from '../../model/peer/peer-conflicts.ts'
 import { formatIp } from '../../net/ip.ts'
 
@@ -28,21 +28,21 @@ export function findRenamedPeers(
 }
 
 /** Returns the peers whose names are not among `others`. */
-export function subtractByName(peers: readonly Peer[], others: readonly Peer[]): readonly Peer[] {
+function subtractByName(peers: readonly Peer[], others: readonly Peer[]): readonly Peer[] {
   const names = new Set(others.map(({ name }) => name))
   return peers.filter(({ name }) => !names.has(name))
 }
 
-/** Returns whether a BGPPeer's address, interface or source address has changed. */
+/** Returns whether a session's address, interface or source address has changed. */
 export function hasPeerEndpointChanged(before: Peer, after: Peer): boolean {
   return before.name === after.name && formatEndpointKey(before) !== formatEndpointKey(after)
 }
 
-function formatEndpointKey({ address, interface: link, sourceAddress }: Peer): string {
-  return [address && formatIp(address), sourceAddress && formatIp(sourceAddress), link].join(' ')
+function formatEndpointKey(peer: Peer): string {
+  return `${formatPeerTarget(peer)} ${peer.sourceAddress && formatIp(peer.sourceAddress)}`
 }
 
 /** Formats a peer as `address:port` or `interface:port`, like the peer label of MetalLB's metrics. */
-export function formatPeerAddress({ address, interface: link, port }: Peer): string {
-  return `${address ? formatIp(address) : link}:${port}`
+export function formatPeerAddress(peer: Peer): string {
+  return `${formatPeerTarget(peer)}:${peer.port}`
 }

@@ -50,7 +50,7 @@ export function registerPeerMetrics(metrics: MetricRegistry, { peers, configured
   metrics
     .gauge('metallb_bgp_session_up', 'Whether the session is established: 1 or 0.', PEER_LABELS)
     .setCollector(() => {
-      const sessions = selectRepresentativeSessions(peers())
+      const sessions = selectRepresentativeSessions({ peers, configured })
       return collectBgp((view) => (isEstablished(view) ? 1 : 0), { merge: Math.min, sessions })
     })
   metrics

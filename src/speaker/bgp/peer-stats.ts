@@ -15,6 +15,7 @@ export type BgpPeerDisplayConfig = Pick<
   Peer,
   | 'address'
   | 'interface'
+  | 'dynamicAddress'
   | 'port'
   | 'vrf'
   | 'remoteAs'
@@ -44,13 +45,19 @@ export function describeSessionLimits(view: BgpPeerStatus, { isLocal }: Pick<Bgp
 
 /**
  * Returns the sessions that represent the health of each BGPPeer. An unnumbered peer with several routers is
- * represented by its established sessions if it has any, because any host on the link can claim to be a router.
+ * represented by its established sessions if it has any, because any host on the link can claim to be a router. Each
+ * default gateway counts, because the node itself has chosen it.
  */
-export function selectRepresentativeSessions(views: Iterable<BgpPeerStatus>): readonly BgpPeerStatus[] {
-  const all = [...views]
+export function selectRepresentativeSessions({
+  peers,
+  configured,
+}: Pick<BgpPeerStats, 'peers' | 'configured'>): readonly BgpPeerStatus[] {
+  const all = [...peers()]
   const establishedPeers = new Set(all.filter(isEstablished).map(({ name }) => getBgpPeerNameOfSession(name)))
 
   return all.filter((view) => {
+    if (configured(view.name)?.dynamicAddress) return true
+
     const peerName = getBgpPeerNameOfSession(view.name)
     // A BGPPeer without an established session is represented by its first session, which has the BGPPeer's name.
     return establishedPeers.has(peerName) ? isEstablished(view) : view.name === peerName
@@ -61,7 +68,7 @@ export function selectRepresentativeSessions(views: Iterable<BgpPeerStatus>): re
 export type BgpPeerStats = Readonly<{
   node: string
   peers(): Iterable<BgpPeerStatus>
-  /** Returns the BGPPeer of this name, or undefined if it was deleted. */
+  /** Returns the BGPPeer of a session, with the address of its gateway if it is dynamic, or undefined if it was deleted. */
   configured(name: string): BgpPeerDisplayConfig | undefined
   /** Returns whether the peer is a daemon on this node. */
   isLocal?(name: string): boolean

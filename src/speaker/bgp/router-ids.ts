@@ -23,8 +23,9 @@ export class RouterIdCache {
     if (id !== undefined) this.#ids.set(to, id)
   }
 
-  /** Drops the cached router IDs of all BGPPeers that are not in `names`. */
-  retainOnly(names: ReadonlySet<string>): void {
+  /** Drops the cached router IDs of all BGPPeers to which none of these sessions belongs. */
+  retainOnly(sessions: Iterable<string>): void {
+    const names = new Set(Array.from(sessions, getBgpPeerNameOfSession))
     for (const name of this.#ids.keys()) {
       if (!names.has(name)) this.#ids.delete(name)
     }

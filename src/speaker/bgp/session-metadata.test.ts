@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { mustParseIp } from '../../../test/framework/builders/must-parse-ip.ts'
 import { computeSessionId } from '../../plan/last-routes.ts'
 import { buildSessionMetadata } from './session-metadata.ts'
 
@@ -33,6 +34,22 @@ const CASES = [
 ]
 for (const { name, sessions, ...expected } of CASES) {
   test(`buildSessionMetadata publishes ${name}`, () => {
-    assert.deepEqual(buildSessionMetadata(sessions), expected)
+    assert.deepEqual(
+      buildSessionMetadata(sessions, () => undefined),
+      { ...expected, bgpGateways: new Set() },
+    )
   })
 }
+
+const findGatewayPeer = (session: string) => ({
+  dynamicAddress: 'IPv4DefaultGateway' as const,
+  address: mustParseIp(session === 'tor' ? '10.0.0.1' : '10.0.0.2'),
+})
+
+test('buildSessionMetadata publishes all gateways of dynamicAddress, and an ID for each that has a session', () => {
+  assert.deepEqual(buildSessionMetadata([UP, { name: 'tor%2' }], findGatewayPeer), {
+    noBgpSession: false,
+    liveBgpSessions: new Set([...ONLY_TOR, computeSessionId('tor', 'ipv4', '10.0.0.1')]),
+    bgpGateways: new Set(['10.0.0.1', '10.0.0.2']),
+  })
+})

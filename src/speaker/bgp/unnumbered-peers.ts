@@ -11,8 +11,11 @@ import type { RouterDiscovery } from '../../net/router-discovery.ts'
 /** Maximum number of sessions per interface, because a host on the link could forge any number of routers. */
 const MAX_SESSIONS_PER_INTERFACE = 4
 
-/** One session of a BGPPeer. `peer.name` is the session's name, and `neighbor` is the router of an unnumbered peer. */
-export type DiscoveredSession = Readonly<{ peer: Peer; neighbor: string | null }>
+/**
+ * One session of a BGPPeer. `peer.name` is the session's name, and `neighbor` is the router of an unnumbered peer.
+ * `noGatewayReason` says why `dynamicAddress` has found no address.
+ */
+export type DiscoveredSession = Readonly<{ peer: Peer; neighbor: string | null; noGatewayReason?: string }>
 
 /** Finds the link-local addresses of unnumbered BGP peers and assigns each router a session. */
 export class UnnumberedPeerDiscovery {

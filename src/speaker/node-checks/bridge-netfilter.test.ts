@@ -43,7 +43,11 @@ function check({ links, isFiltered, gateways, macsByPort, protocol, clientLink, 
       services: { get: () => ({ service, uid: '', endpoints: [buildReadyEndpoint(podNode)] }) },
     },
     responder: { listClaims: () => [{ ip: '10.0.0.1', interfaces: [clientLink] }], networks: [] },
-    links: { list: () => links, lookUpRoute: () => ({ link: clientLink, isOnLink: true, source: null }) },
+    links: {
+      list: () => links,
+      lookUpRoute: () => ({ link: clientLink, isOnLink: true, source: null }),
+      listDefaultRoutes: () => [],
+    },
     macResolver: { findNode: (mac) => (mac === 'mac-b' ? 'b' : null) },
   }
   return checkBridgeNetfilter(parts, {

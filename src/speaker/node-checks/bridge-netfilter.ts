@@ -8,9 +8,10 @@
 import { createFinding, type Finding } from '../../findings/finding.ts'
 import { selectInterfaces } from '../../l2/interface-networks.ts'
 import type { ConfigModel } from '../../model/config/config-model.ts'
+import { getPeerFamily } from '../../model/peer/peer.ts'
 import { hasEbpfDataPlane } from '../../net/data-plane.ts'
 import { formatIp, type IpFamily, parseIp } from '../../net/ip.ts'
-import type { Link } from '../../net/links.ts'
+import { type Link, selectMainNextHops } from '../../net/links.ts'
 import { isBridgeFiltered, listLearnedMacs } from '../../os/bridges.ts'
 import { readDefaultRouteInterface, readSpecificGateways } from '../../os/procfs.ts'
 import type { AnnounceDecision, AnnounceProtocol } from '../announce-decision-log.ts'
@@ -29,7 +30,7 @@ type Components = Readonly<{
     services: Pick<SpeakerComponents['speaker']['services'], 'get'>
   }>
   responder: Pick<SpeakerComponents['responder'], 'listClaims' | 'networks'>
-  links: Pick<SpeakerComponents['links'], 'list' | 'lookUpRoute'>
+  links: Pick<SpeakerComponents['links'], 'list' | 'lookUpRoute' | 'listDefaultRoutes'>
   macResolver: Pick<SpeakerComponents['macResolver'], 'findNode'>
 }>
 
@@ -108,7 +109,13 @@ function listLayer2Addresses({ responder }: Components, { bridge, kernel }: Scop
 /** Reports whether this node reaches all of its BGP peers through the bridge. */
 function arePeersOnBridge({ node, speaker, links }: Components, { bridge }: Scope): boolean {
   const peers = speaker.view.configuration.model?.peers.filter(({ nodes }) => nodes.has(node)) ?? []
-  return peers.every(({ address: to, sourceAddress: from, vrf: device, interface: name }) => {
+  return peers.every((peer) => {
+    if (peer.dynamicAddress) {
+      const nextHops = selectMainNextHops(links.listDefaultRoutes() ?? [], getPeerFamily(peer))
+      return nextHops.every(({ link }) => link === bridge.name)
+    }
+
+    const { address: to, sourceAddress: from, vrf: device, interface: name } = peer
     const link = to ? links.lookUpRoute({ to, from, device })?.link : name
     return link === bridge.name
   })

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Computes the content of the BGPSessionState objects, one per node and BGPPeer. Fields and values match frr-k8s's kind
+ * Computes the content of the BGPSessionState objects, one per node, BGPPeer and default gateway.
+ * Fields and values match frr-k8s's kind
  * of the same name; `bgpPeer`, `peerLocation`, `addressFamilies`, `message` and the timers are extensions. Performs no
  * I/O; bgp-session-state-reconciler.ts writes the objects.
  */
@@ -10,10 +11,15 @@ import { isDeepStrictEqual } from 'node:util'
 import { toCapabilityIds } from '../../bgp/capability-fallback.ts'
 import type { BgpPeerStatus } from '../../bgp/peer-config.ts'
 import { getBgpPeerNameOfSession } from '../../bgp/peer-rename-tracker.ts'
-import type { Peer } from '../../model/peer/peer.ts'
+import { formatPeerTarget } from '../../model/peer/peer.ts'
 import type { BGPSessionStateStatus } from '../../model/resources.generated.ts'
 import { formatIp, type Ip } from '../../net/ip.ts'
-import { type BgpPeerStats, describeSessionLimits, selectRepresentativeSessions } from '../bgp/peer-stats.ts'
+import {
+  type BgpPeerDisplayConfig,
+  type BgpPeerStats,
+  describeSessionLimits,
+  selectRepresentativeSessions,
+} from '../bgp/peer-stats.ts'
 
 /** Empty timer fields. Timers are durations such as `90s`, or '' if not applicable. */
 const NO_TIMERS = { holdTime: '', gracefulRestartTime: '' }
@@ -40,12 +46,12 @@ const MAX_NAME_PREFIX_LENGTH = 240
 
 /** Builds the BGPSessionState status of each of this node's sessions, keyed by object name. */
 export function buildSessionStates(stats: BgpPeerStats): ReadonlyMap<string, BgpSessionStatus> {
-  const { node, peers, configured, isLocal, bfd, conflicts } = stats
+  const { node, configured, isLocal, bfd, conflicts } = stats
   // Several BGP sessions may share one BFD session, which lists all their names.
   const bfdSessions = new Map([...bfd()].flatMap((session) => session.names.map((name) => [name, session])))
 
   const states = new Map<string, BgpSessionStatus>()
-  for (const peerStatus of selectRepresentativeSessions(peers())) {
+  for (const peerStatus of selectRepresentativeSessions(stats)) {
     const { name, session } = peerStatus
     const peer = configured(name)
     if (!peer) continue // The BGPPeer was deleted and its connection is closing.
@@ -135,8 +141,8 @@ function getStatusMessage(view: BgpPeerStatus, stats: BgpPeerStats): string {
 }
 
 /** Formats a BGPPeer's address or interface for the label metallb.io/peer and the field `peer`. */
-export function formatPeerLabel({ address, interface: link }: Pick<Peer, 'address' | 'interface'>): string {
-  return address ? formatLabelAddress(address) : (link ?? '')
+export function formatPeerLabel(peer: BgpPeerDisplayConfig): string {
+  return peer.address ? formatLabelAddress(peer.address) : formatPeerTarget(peer)
 }
 
 /**

@@ -1,11 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /** In-memory network interfaces, which tests can replace at any time. */
 import { formatIp } from '../../../src/net/ip.ts'
-import type { KernelRoute, Link, LinkMonitor, RouteQuery } from '../../../src/net/links.ts'
+import type { DefaultNextHop, KernelRoute, Link, LinkMonitor, RouteQuery } from '../../../src/net/links.ts'
 import { findOnLinkInterface } from '../../../src/net/on-link.ts'
 import { listLinksTowardPeer } from '../../../src/speaker/bgp/local-addresses.ts'
 
 export class SimLinks implements LinkMonitor {
+  /** Null stands for routes that cannot be read. As in the kernel, a change notifies no listener. */
+  defaultRoutes: readonly DefaultNextHop[] | null = []
   #links: readonly Link[]
   readonly #listeners: (() => void)[] = []
   #closed = false
@@ -18,10 +20,14 @@ export class SimLinks implements LinkMonitor {
     return this.#links
   }
 
-  /** The simulated routing table has on-link routes only. */
+  /** A lookup finds on-link routes only. */
   lookUpRoute({ to, from, device }: RouteQuery): KernelRoute | null {
     const found = findOnLinkInterface(to, listLinksTowardPeer({ vrf: device }, this.#links))
     return found && { link: found.link.name, isOnLink: true, source: formatIp(from ?? found.localIp) }
+  }
+
+  listDefaultRoutes(): readonly DefaultNextHop[] | null {
+    return this.defaultRoutes
   }
 
   onChange(listener: () => void): void {

@@ -38,6 +38,10 @@ export type SpeakerStartOptions = Readonly<{
   flags?: readonly string[]
   /** Manifest directory to use instead of the fixture's default one. */
   manifests?: string
+  /** The program to start instead of the current sources, such as the released version. */
+  launcher?: string
+  /** A command that runs the speaker's command line. */
+  wrapperCommand?: readonly string[]
 }>
 
 export class BgpFixture {
@@ -128,10 +132,16 @@ export class BgpFixture {
   /** Starts a speaker on the host and resolves when it is ready. Its run directory persists across restarts. */
   async startSpeaker(
     hostName: string,
-    { flags = [], manifests = this.getManifestDirectory() }: SpeakerStartOptions = {},
+    {
+      flags = [],
+      manifests = this.getManifestDirectory(),
+      launcher = LAUNCHER,
+      wrapperCommand = [],
+    }: SpeakerStartOptions = {},
   ): Promise<LoggedProcess> {
     const nodeFlags = ['--node-name', hostName, '--run-dir', join(this.#directory, `run-${hostName}`)]
-    const command = [LAUNCHER, 'speaker', '--manifests', manifests, '--log-level', 'debug', ...nodeFlags, ...flags]
+    const args = ['speaker', '--manifests', manifests, '--log-level', 'debug', ...nodeFlags, ...flags]
+    const command = [...wrapperCommand, launcher, ...args]
     const name = `speaker-${hostName}-${this.#speakerCount++}`
     const child = new LoggedProcess({ name, command, host: this.host(hostName) }, this.#directory)
     this.#running.push(child)

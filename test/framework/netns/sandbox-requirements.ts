@@ -53,7 +53,7 @@ const REQUIREMENTS: readonly SandboxRequirement[] = [
     prepare: () => build('tools/third-party/build-external-dns'),
   },
   {
-    files: '{integration/netns/mixed-versions.*,e2e/upgrade/*}',
+    files: '{integration/netns/mixed-versions.*,integration/interop/default-gateway.long.*,e2e/upgrade/*}',
     prepare: () => {
       process.env['METALLB_RELEASED_DIRECTORY'] = build('tools/test/build-released-version')
     },

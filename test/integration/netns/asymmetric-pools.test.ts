@@ -172,6 +172,13 @@ const CASES: readonly Case[] = [
     ipv4: ['route add 172.16.0.1 via 10.1.0.1'],
     expected: `${NOTE} ["<IPv4-ROUTER>"]`,
   },
+  {
+    name: 'a BGP peer that is the IPv6 default gateway on the second interface, and gets IPv4 routes',
+    objects: buildBgp({ peerAddress: undefined, dynamicAddress: 'IPv6DefaultGateway', dualStackAddressFamily: true }),
+    ipv6: ['route replace default via fd01::1'],
+    expected: `${WARNING} ["<IPv4-ROUTER>"]`,
+    message: /arrive on eth1 from BGPPeer tor0\./,
+  },
   { name: 'a BGP peer in a VRF', objects: buildBgp({ peerAddress: '10.1.0.1', vrf: 'eth1' }), expected: '' },
   { name: 'a BGP peer on the node itself', objects: buildBgp({ peerAddress: '10.1.0.11' }), expected: '' },
 ]

@@ -53,6 +53,13 @@ const INGRESS_CASES = [
     expected: ['ext0'],
   },
   {
+    name: "returns the interface that leads to the node's gateway for dynamicAddress",
+    bgp: BGP,
+    peers: [buildPeer('rack', ['a'], { address: null, dynamicAddress: 'IPv4DefaultGateway' })],
+    metadata: { bgpGateways: new Set(['172.16.0.254', 'fd00::1']) },
+    expected: ['ext0'],
+  },
+  {
     name: 'returns null if a BGP peer is multihop',
     bgp: BGP,
     peers: ['172.16.0.254', '10.1.1.1'].map(makePeer),

@@ -9,11 +9,17 @@
 import { supportsArp } from '../../../l2/interface-filter.ts'
 import type { ConfigModel } from '../../../model/config/config-model.ts'
 import { formatList } from '../../../model/message-format.ts'
-import type { Peer } from '../../../model/peer/peer.ts'
+import { getPeerFamily, type Peer } from '../../../model/peer/peer.ts'
 import type { Pool } from '../../../model/pool/pool.ts'
 import { describeUnusableGateway } from '../../../model/pool/pool-gateways.ts'
 import { IP_FAMILY_NAMES, type Ip, type IpFamily, isSameIp, parseIp } from '../../../net/ip.ts'
-import { type DefaultNextHop, type KernelRoute, type Link, listAttachedNetworks } from '../../../net/links.ts'
+import {
+  type DefaultNextHop,
+  type KernelRoute,
+  type Link,
+  listAttachedNetworks,
+  selectMainNextHops,
+} from '../../../net/links.ts'
 import { type Cidr, convertCidrToRange, doRangesOverlap, type IpRange } from '../../../net/prefix.ts'
 import { doesAdvertisementTargetPeer, supportsFamily } from '../../../plan/bgp-routes.ts'
 import { formatGatewayPatch, formatSuggestedGateway, type SuggestedGateway } from '../gateway-patch.ts'
@@ -189,7 +195,14 @@ function listBgpIngresses(pool: Pool, family: IpFamily, context: Context): reado
       peer.nodes.has(node) && supportsFamily(peer, family) && ads.some((ad) => doesAdvertisementTargetPeer(ad, peer)),
   )
 
-  return selected.map((peer) => {
+  const resolved = selected.flatMap((peer) => {
+    if (!peer.dynamicAddress) return peer
+
+    const nextHops = selectMainNextHops(routing.defaultRoutes, getPeerFamily(peer))
+    return nextHops.map(({ gateway }) => ({ ...peer, address: gateway }))
+  })
+
+  return resolved.map((peer) => {
     const route = routing.lookUpPeer(peer)
     if (peer.vrf !== null) return null
 

@@ -4,7 +4,6 @@ import { filterExcludedLinks } from '../../../l2/interface-filter.ts'
 import type { Peer } from '../../../model/peer/peer.ts'
 import type { LinkMonitor } from '../../../net/links.ts'
 import { hasSpecificGatewayRoute } from '../../../os/procfs.ts'
-import { dumpDefaultRoutes } from '../../../os/routes.ts'
 import type { SpeakerComponents } from '../../../speaker/feature.ts'
 import {
   type AsymmetricPool,
@@ -45,7 +44,7 @@ export function readRouting(links: LinkMonitor): NodeRouting {
   const peerRoutes = new Map<Peer, ReturnType<NodeRouting['lookUpPeer']>>()
   const specificRoutes = new Map<string, boolean>()
   return {
-    defaultRoutes: dumpDefaultRoutes(links.list()) ?? [],
+    defaultRoutes: links.listDefaultRoutes() ?? [],
     lookUpPeer(peer) {
       const { address: to, sourceAddress: from, vrf: device } = peer
       if (!peerRoutes.has(peer)) peerRoutes.set(peer, to && links.lookUpRoute({ to, from, device }))

@@ -248,6 +248,11 @@ const BLOCKER_CASES: readonly Case[] = [
     expected: /even on different nodes/,
   },
   {
+    name: 'dynamicAddress',
+    objects: [peer('a', { peerAddress: '', dynamicAddress: 'IPv4DefaultGateway' })],
+    expected: /BGPPeer a spec\.dynamicAddress: MetalLB lacks this field/,
+  },
+  {
     name: 'dynamicASN in 0.14.8',
     objects: [peer('a', { peerASN: 0, dynamicASN: 'external' })],
     target: { version: '0.14.8' },

@@ -144,6 +144,7 @@ export function buildPeer(name: string, nodes: Iterable<string>, fields: Partial
     localAsn: null,
     address: parseIp('192.168.1.1') ?? null,
     interface: null,
+    dynamicAddress: null,
     sourceAddress: null,
     port: 179,
     holdMs: null,

@@ -123,6 +123,7 @@ export const SAMPLE_PEERS: readonly BgpPeerStatus[] = [
 const PEER_DEFAULTS: BgpPeerDisplayConfig & { password: string } = {
   address: null,
   interface: null,
+  dynamicAddress: null,
   port: 179,
   vrf: null,
   remoteAs: 64_501,

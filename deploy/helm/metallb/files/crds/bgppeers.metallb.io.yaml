@@ -186,8 +186,8 @@ spec:
             metadata:
               type: object
             spec:
-              description: How nodes connect to the peer. Set myASN, either peerASN or dynamicASN, and either peerAddress or
-                interface.
+              description: How nodes connect to the peer. Set myASN, either peerASN or dynamicASN, and one of peerAddress,
+                interface and dynamicAddress.
               type: object
               properties:
                 bfdProfile:
@@ -211,6 +211,13 @@ spec:
                     address.'
                   type: boolean
                   default: false
+                dynamicAddress:
+                  description: 'Alpha. Each node peers with its own default gateway of this IP family, or with up to four next hops.
+                    Not with vrf. Default: none, set this, peerAddress or interface.'
+                  type: string
+                  enum:
+                    - IPv4DefaultGateway
+                    - IPv6DefaultGateway
                 dynamicASN:
                   description: 'Accept any AS number that the peer sends, if it is our own (internal), or if it is another one (external).
                     Default: none, set either this or peerASN.'
@@ -247,7 +254,7 @@ spec:
                   type: string
                 interface:
                   description: 'Name of the network interface to which the peer is connected. The speaker finds out its address. Default:
-                    none, set either this or peerAddress.'
+                    none, set this, peerAddress or dynamicAddress.'
                   type: string
                   pattern: ^\S*$
                 keepaliveTime:
@@ -332,7 +339,7 @@ spec:
                   minimum: 0
                   maximum: 4294967295
                 peerAddress:
-                  description: 'IP address of the peer. Default: none, set either this or interface.'
+                  description: 'IP address of the peer. Default: none, set this, interface or dynamicAddress.'
                   type: string
                 peerPort:
                   description: 'TCP port of the peer, from 1 to 16384. Default: 179.'
