@@ -5,7 +5,6 @@
 
 import { buildFact, type ExplainResponse, type ExplainStep } from '../diagnostics/explain-response.ts'
 import {
-  type CodeDocs,
   formatDataPathSummary,
   formatForwardingSummary,
   formatL2ProbeSummary,
@@ -13,8 +12,8 @@ import {
   isServiceUnhealthy,
   type ServiceStatusRow,
   type StatusResponse,
-  type UiStatusResponse,
 } from '../diagnostics/status-response.ts'
+import type { CodeDocs, UiStatusResponse } from '../diagnostics/ui-status-response.ts'
 import { capitalize, endSentence } from '../lib/sentences.ts'
 import { formatTime } from '../lib/time-format.ts'
 import { formatList } from '../model/message-format.ts'

@@ -41,11 +41,7 @@ export function renderLastFailure(failure: Incident, nowMs: number): readonly Do
 }
 
 /** Renders the rows of the timeline, its axis and legend, and what the history lacks. */
-export function renderTimeline(
-  { fromMs, rows }: Timeline,
-  history: StoredHistory,
-  nowMs: number,
-): readonly DomChild[] {
+export function renderTimeline({ fromMs, rows }: Timeline, history: StoredHistory, nowMs: number): readonly DomChild[] {
   const { since, damagedLines } = history
   const caveats = [
     since && Date.parse(since) > fromMs ? `The recording began at ${formatTime(since)}.` : null,
@@ -113,10 +109,13 @@ export function renderIncidentList(
   return renderFoldedList(title, items, MAX_VISIBLE_INCIDENTS)
 }
 
+function renderList(items: readonly DomChild[]): DomChild {
+  return createElement('ul', { class: 'facts history' }, ...items)
+}
+
 function renderFoldedList(title: string, items: readonly DomChild[], maxVisible: number): readonly DomChild[] {
   if (items.length === 0) return []
 
-  const renderList = (part: readonly DomChild[]) => createElement('ul', { class: 'facts history' }, ...part)
   const folded = items.slice(maxVisible)
   return [
     createElement('h3', {}, title),

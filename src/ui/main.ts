@@ -6,7 +6,8 @@
 
 import { computeExitStatus } from '../diagnostics/exit-status.ts'
 import { EXPLAINED_KINDS, type ExplainResponse } from '../diagnostics/explain-response.ts'
-import type { ServiceStatusRow, StatusResponse, UiStatusResponse } from '../diagnostics/status-response.ts'
+import type { ServiceStatusRow, StatusResponse } from '../diagnostics/status-response.ts'
+import type { UiStatusResponse } from '../diagnostics/ui-status-response.ts'
 import { formatVerdict } from '../diagnostics/verdict.ts'
 import type { Incident } from '../findings/incident-history.ts'
 import { lastsUntil } from '../findings/incident-text.ts'

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Renders each finding in the web UI as a heading, the affected objects, its advice and a command to copy. */
 
-import type { CodeDocs } from '../diagnostics/status-response.ts'
+import type { CodeDocs } from '../diagnostics/ui-status-response.ts'
 import { describeCode, type FindingCode } from '../findings/catalogue.ts'
 import {
   compareFindings,

@@ -20,7 +20,11 @@ for (const { name, ageMinutes, durationMs, slots } of [
 ]) {
   test(`buildTimeline ${name}`, () => {
     const incident = buildIncident({ startMs: NOW_MS - ageMinutes * MINUTE_MS, durationMs })
-    const { rows } = buildTimeline([incident], { nodes: ['node-1'], range: TIME_RANGES[0] ?? assert.fail(), nowMs: NOW_MS })
+    const { rows } = buildTimeline([incident], {
+      nodes: ['node-1'],
+      range: TIME_RANGES[0] ?? assert.fail(),
+      nowMs: NOW_MS,
+    })
 
     const found = rows.flatMap(({ marks }) => marks.map(({ left, width }) => Math.round(left / width)))
     assert.deepEqual(found, slots)

@@ -6,7 +6,7 @@ import { SimClock } from '../../../test/framework/fake/clock.ts'
 import { SimLinks } from '../../../test/framework/fake/network-links.ts'
 import { StatusWriteRecorder } from '../../../test/framework/fake/status-write-recorder.ts'
 import { StatusWriteQueue } from '../../daemon/status-write-queue.ts'
-import type { KubeApi } from '../../kube/api.ts'
+import { type KubeApi, KubeError, type KubeRequest } from '../../kube/api.ts'
 import { createLog } from '../../lib/log.ts'
 import { asRecord, getNestedList } from '../../lib/unstructured.ts'
 import { parseConfigurationState } from '../../model/configuration-state.ts'
@@ -85,6 +85,40 @@ test('SpeakerStatusReporter does not let a rate-limited ConfigurationState write
   assert.equal(written.length, length, 'later writes are rate-limited again')
   await clock.advance(60_000)
   assert.deepEqual(written.slice(length), [1])
+  await reporter.stop()
+})
+
+test('SpeakerStatusReporter ends the backoff of its watches when it is told that a link outage is over', async () => {
+  const clock = new SimClock()
+  const store = new StatusWriteRecorder(clock)
+  let isReachable = true
+  let answered = 0
+  const connect = (request: KubeRequest) => {
+    if (!isReachable) throw new KubeError({ code: 'unavailable', status: 0, retryAfterMs: null }, 'no route', request)
+    if (request.path.endsWith('/servicel2statuses')) answered++
+  }
+  const api: KubeApi = {
+    async request(request) {
+      connect(request)
+      return await store.request(request)
+    },
+    async *stream(request) {
+      connect(request)
+      yield* store.stream(request)
+    },
+    close() {},
+  }
+  const reporter = await startReporter(api, clock)
+
+  isReachable = false
+  reporter.refresh()
+  await clock.advance(45_000)
+  isReachable = true
+  answered = 0
+
+  reporter.refresh()
+  await clock.advance(10)
+  assert.ok(answered > 0)
   await reporter.stop()
 })
 

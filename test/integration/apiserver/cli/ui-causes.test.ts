@@ -7,6 +7,9 @@ import { after, before, test } from 'node:test'
 import { pathToFileURL } from 'node:url'
 import { type Browser, chromium } from 'playwright-core'
 import { runUiExport } from '../../../../src/cli/export-ui-snapshot.ts'
+import { buildNotAnnouncedStatus } from '../../../../src/findings/not-announced-report.ts'
+import { appendRemediation } from '../../../../src/findings/remediation-hints.ts'
+import { ANNOUNCED_CONDITION } from '../../../../src/ipam/service-status.ts'
 import {
   BGP_ADVERTISEMENTS,
   CONFIGURATION_STATES,
@@ -68,6 +71,31 @@ test('the UI does not blame the name of a pool that nothing advertises', async (
 
   assert.match(await readPage(context, '', 'Select a Service'), /^. Nothing advertises pool lan/m)
 })
+
+for (const isReportedBySpeaker of [true, false]) {
+  const source = isReportedBySpeaker ? "a speaker's report" : 'its condition'
+  test(`a snapshot gives the cause and the fix from ${source} for a Service that it does not explain`, async () => {
+    const context = createDiagnosedCluster()
+    const { api } = context.cluster
+    api.put(IP_ADDRESS_POOLS, buildPoolObject('lan', ['192.0.2.10/32', '10.8.0.0/16']))
+
+    const keys = Array.from({ length: 400 }, (_, index) => `bulk/app-${1000 + index}`)
+    for (const [index, key] of keys.entries()) {
+      const service = buildLoadBalancer(key, `10.8.${index >> 7}.${1 + (index & 127)}`)
+      const { message } = appendRemediation({ reason: 'noEndpoints', message: `${key} has no ready endpoint.` })
+      const conditions = [{ type: ANNOUNCED_CONDITION, status: 'False', reason: 'NoEndpoints', message }]
+      api.put(SERVICES, { ...service, status: { ...service.status, conditions } })
+    }
+    const entry = { reason: 'noEndpoints', message: '<service> has no ready endpoint.' } as const
+    const notAnnounced = buildNotAnnouncedStatus(new Map(isReportedBySpeaker ? keys.map((key) => [key, entry]) : []))
+    api.patch(CONFIGURATION_STATES, { namespace: NAMESPACE, name: 'speaker-node-1' }, { status: { notAnnounced } })
+
+    const text = await readPage(context, `#service/${keys.at(-1)}`, 'This snapshot has no')
+
+    assert.match(text, new RegExp(`✕ ([Tt]he Service|${keys.at(-1)}) has no ready endpoint`))
+    assert.match(text, /Check that the Service's Pods are ready, and that its spec\.selector matches them/)
+  })
+}
 
 test('the UI keeps the advice about a failure that is older than the death of a node', async () => {
   const context = createDiagnosedCluster()

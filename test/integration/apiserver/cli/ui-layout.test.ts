@@ -301,7 +301,7 @@ test('the UI names the announcer of an unhealthy Service in its row and its head
 test("the UI separates a Service's state from its problem in the panel of a node", async (t) => {
   const page = await openPage(t, { services: 'troubled', hash: '#node/node-3' })
 
-  const fact = page.locator('.facts li', { hasText: 'monitoring/grafana' })
+  const fact = page.locator('.facts:not(.history) li', { hasText: 'monitoring/grafana' })
   assert.match(await fact.innerText(), /10\.0\.0\.128, unreachable\. [A-Z]/)
 })
 
