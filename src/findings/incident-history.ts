@@ -16,7 +16,7 @@ export const HISTORY_RETENTION_MS = 30 * 24 * 3_600_000
 export const MAX_SERVICES_PER_INCIDENT = 1000
 /** A node that is lost this often within the window is flapping. */
 export const MIN_FLAPPING_LOSSES = 3
-export const NODE_LOSS_WINDOW_MS = 3_600_000
+const NODE_LOSS_WINDOW_MS = 3_600_000
 
 const Time = v.pipe(
   v.string(),
