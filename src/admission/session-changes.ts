@@ -116,6 +116,9 @@ function listResetFields(old: PeerVersion, updated: PeerVersion): readonly strin
       interruptsSession(before, { ...before, [property]: after[property] }) ||
       interruptsSession({ ...after, [property]: before[property] }, after),
   )
+  // A reset must be reported even if SPEC_FIELDS lacks its cause.
+  if (causes.length === 0) return ['spec']
+
   // If no field has changed, the content of the Secret has.
   return causes.flatMap(([, fields]) => fields.find(isEdited) ?? fields.slice(-1))
 }
