@@ -53,9 +53,9 @@ for (const [fields, expected] of CASES) {
 }
 
 test('lastsUntil counts an outage that outlasts its cause', () => {
-  const lasts = (fields: object) =>
-    lastsUntil(buildIncident({ services: [unannounced('a/a', fields)] }), START_MS + 90_000)
-  const results = [{ gapMilliseconds: 89_000 }, { gapMilliseconds: 91_000 }, { isDown: true }].map(lasts)
+  const results = [{ gapMilliseconds: 89_000 }, { gapMilliseconds: 91_000 }, { isDown: true }].map((fields) =>
+    lastsUntil(buildIncident({ services: [unannounced('a/a', fields)] }), START_MS + 90_000),
+  )
   assert.deepEqual(results, [false, true, true])
 })
 

@@ -33,11 +33,14 @@ export function formatPreciseDuration(ms: number): string {
   const seconds = Math.floor(ms / SECOND_MS)
   if (seconds < MINUTE_S) return `${(Math.floor(ms / 10) / 100).toFixed(2)} s`
 
-  const join = (whole: number, unit: string, rest: number, restUnit: string) =>
-    `${Math.floor(whole)} ${unit}${rest < 1 ? '' : ` ${Math.floor(rest)} ${restUnit}`}`
-  if (seconds < HOUR_S) return join(seconds / MINUTE_S, 'min', seconds % MINUTE_S, 's')
-  if (seconds < DAY_S) return join(seconds / HOUR_S, 'h', (seconds % HOUR_S) / MINUTE_S, 'min')
-  return join(seconds / DAY_S, 'd', (seconds % DAY_S) / HOUR_S, 'h')
+  if (seconds < HOUR_S) return joinUnits(seconds / MINUTE_S, 'min', seconds % MINUTE_S, 's')
+  if (seconds < DAY_S) return joinUnits(seconds / HOUR_S, 'h', (seconds % HOUR_S) / MINUTE_S, 'min')
+  return joinUnits(seconds / DAY_S, 'd', (seconds % DAY_S) / HOUR_S, 'h')
+}
+
+function joinUnits(whole: number, unit: string, rest: number, restUnit: string): string {
+  const first = `${Math.floor(whole)} ${unit}`
+  return rest < 1 ? first : `${first} ${Math.floor(rest)} ${restUnit}`
 }
 
 /** Formats the time from an RFC 3339 timestamp, or from milliseconds since the epoch, to `nowMs`, such as `5 min`. */

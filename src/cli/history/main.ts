@@ -99,8 +99,10 @@ async function requireSubject(context: CommandContext, cluster: Cluster, { servi
   const object = await getObject(cluster.api, SERVICES, { namespace, name })
   if (object?.spec?.type === 'LoadBalancer') return
 
-  const buildArgs = (other: string) => ['history', 'service', other]
-  const hint = await suggestServiceNamespaces(context, cluster, { key: service, buildArgs })
+  const hint = await suggestServiceNamespaces(context, cluster, {
+    key: service,
+    buildArgs: (other) => ['history', 'service', other],
+  })
   const problem = object ? 'is not of type LoadBalancer' : 'does not exist'
   throw createUsageError(`Service ${service} ${problem}, and no incident names it${hint}`)
 }
