@@ -83,3 +83,18 @@ for (const { values, isPlain } of [
     else assert.doesNotMatch(notes, /metricsPort/i)
   })
 }
+
+for (const { kind, asksForPool } of [
+  { kind: 'IPAddressPool', asksForPool: false },
+  { kind: 'L2Advertisement', asksForPool: true },
+]) {
+  test(`the chart's NOTES ${asksForPool ? 'ask' : 'do not ask'} for a pool if objects has an ${kind}`, () => {
+    const values = JSON.stringify({ objects: [{ apiVersion: 'metallb.io/v1beta1', kind, metadata: { name: 'a' } }] })
+
+    const output = runHelm(['install', 'metallb', CHART_DIRECTORY, '--dry-run=client', '--values=-'], values)
+
+    const [, notes = ''] = output.split(/^NOTES:$/m)
+    assert.match(notes, /is installed/)
+    assert.equal(notes.includes('kind: IPAddressPool'), asksForPool)
+  })
+}

@@ -45,7 +45,7 @@ const REQUIREMENTS: readonly SandboxRequirement[] = [
     },
   },
   {
-    files: 'integration/apiserver/fleet/@(external-dns|fleet-monitoring).*',
+    files: 'integration/apiserver/{fleet/@(external-dns|fleet-monitoring),install/helm-objects}.*',
     prepare: () => build('tools/third-party/build-helm'),
   },
   {
