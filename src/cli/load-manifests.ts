@@ -17,7 +17,8 @@ import {
   parseManifestFile,
 } from '../manifests/parse-manifest.ts'
 import { createUnreadablePathError, type PathErrorHandler, readManifestsAtPath } from './read-path-arguments.ts'
-import { findInstallNamespace } from './repository/install-namespace.ts'
+import { addChartObjects, listUnreadValues } from './repository/chart-objects.ts'
+import { findChartReleases, findInstallNamespace } from './repository/chart-releases.ts'
 import { Kustomizations } from './repository/kustomizations.ts'
 import { maskUnrenderedSecrets } from './repository/unrendered-secrets.ts'
 
@@ -41,6 +42,13 @@ type OtherObjects = Readonly<{ isRelevantKind(apiVersion: string, kind: string):
 /** The files that a list of paths names, before they are parsed. */
 type ReadFiles = Readonly<{ contents: readonly NamedFileContent[]; unreadableFiles: readonly ManifestFile[] }>
 
+/** `unreadValues` names the places that may set the Helm value `objects`, but were not read. */
+type InstallationManifests = Readonly<{
+  namespace: string
+  fileGroups: readonly (readonly ManifestFile[])[]
+  unreadValues: readonly string[]
+}>
+
 /** Namespace in which metallb.io objects take effect, unless a flag or the files name another. */
 export const DEFAULT_METALLB_NAMESPACE = 'metallb-system'
 
@@ -61,19 +69,27 @@ export async function loadManifests(
 
 /**
  * Loads each group of paths as `loadManifests` does, as the configuration of one installation. Without a `namespace`,
- * it takes the one into which the files install the chart. Encrypted and templated Secrets get unknown passwords.
+ * it takes the one into which the files install the chart. Encrypted and templated Secrets get unknown passwords. The
+ * entries of the Helm value `objects` count as manifests.
  */
 export async function loadInstallationManifests(
   pathGroups: readonly (readonly string[])[],
   options: Omit<ReadPathsOptions, 'namespace'> & Readonly<{ namespace: string | undefined }>,
-): Promise<Readonly<{ namespace: string; fileGroups: readonly (readonly ManifestFile[])[] }>> {
+): Promise<InstallationManifests> {
   const groups: ReadFiles[] = []
   for (const paths of pathGroups) groups.push(await readFiles(paths, options))
 
   const allContents = groups.flatMap(({ contents }) => contents)
-  const namespace = options.namespace || (findInstallNamespace(allContents) ?? DEFAULT_METALLB_NAMESPACE)
-  const fileGroups = groups.map((group) => parseFiles(group, { ...options, namespace }).map(maskUnrenderedSecrets))
-  return { namespace, fileGroups }
+  // Several groups may have the same file, which must not count twice.
+  const releases = findChartReleases([...new Map(allContents.map((content) => [content.file, content])).values()])
+  const namespace = options.namespace || (findInstallNamespace(releases) ?? DEFAULT_METALLB_NAMESPACE)
+
+  const fileGroups = groups.map((group) =>
+    parseFiles(group, { ...options, namespace }).map((file) =>
+      addChartObjects(maskUnrenderedSecrets(file), releases, namespace),
+    ),
+  )
+  return { namespace, fileGroups, unreadValues: listUnreadValues(allContents, releases) }
 }
 
 async function readFiles(paths: readonly string[], options: Omit<ReadPathsOptions, 'namespace'>): Promise<ReadFiles> {

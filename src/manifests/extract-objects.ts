@@ -192,7 +192,7 @@ function getForeignKind(
  * Yields the items of a List, or the value itself. Items of a typed list inherit its apiVersion and kind. As in
  * kubectl, nested Lists are not flattened.
  */
-function* flattenList(value: unknown): Generator<{ item: unknown; path: FieldPath }> {
+export function* flattenList(value: unknown): Generator<{ item: unknown; path: FieldPath }> {
   if (!isList(value)) {
     yield { item: value, path: [] }
     return

@@ -17,6 +17,11 @@ export type SourcePosition = Readonly<{ line: number; column: number }>
  */
 export type ManifestLocation = Readonly<{ start: number; end: number; path: FieldPath }>
 
+/** Returns the location of a part of the object at `location`. */
+export function descend(location: ManifestLocation, ...steps: FieldPath): ManifestLocation {
+  return { ...location, path: [...location.path, ...steps] }
+}
+
 /** Without a limit, a file in which every document has a problem would be parsed twice. */
 const MAX_REPARSED_DOCUMENTS = 1000
 
@@ -77,7 +82,7 @@ export class ManifestPositionIndex {
     // Without a syntax tree, the position is that of the first character of the document that is not white space.
     const contents = this.#lastDocument?.contents
     const offset = contents
-      ? findFieldOffset(contents, [...path, ...parseFieldPath(field)])
+      ? findFieldOffset(contents, [...path, ...parseFieldPath(field)], document)
       : Math.max(0, document.search(/\S/))
     return this.getPosition(start + offset)
   }
@@ -119,12 +124,26 @@ function findLineStarts(text: string): number[] {
   return starts
 }
 
-/** Follows a path through a syntax tree as far as it exists, and returns the character offset of the last field found. */
-function findFieldOffset(root: ParsedNode, path: FieldPath): number {
+/** The syntax trees of the block scalars that a path has led into. Many problems may lie in the same one. */
+const blockContents = new WeakMap<object, ParsedNode | null>()
+
+/**
+ * Follows a path through the syntax tree of `text` as far as it exists, and returns the character offset of the last
+ * field found. The path may lead into YAML that is the text of a literal block scalar, as Helm values often are.
+ */
+function findFieldOffset(root: ParsedNode, path: FieldPath, text: string): number {
   let node: unknown = root
   let offset = root.range[0]
   let consumed = 0
   while (consumed < path.length) {
+    if (isScalar(node) && node.type === 'BLOCK_LITERAL' && node.range) {
+      // The block is parsed with its indentation, which keeps the offsets. An indented `---` would be no marker.
+      const start = text.indexOf('\n', node.range[0])
+      const block = text.slice(start, node.range[1]).replace(/^( *)---/m, '$1   ')
+      const contents = blockContents.getOrInsertComputed(node, () => parseYamlDocument(block).contents)
+      return contents ? start + findFieldOffset(contents, path.slice(consumed), block) : offset
+    }
+
     const step = findChild(node, path.slice(consumed))
     if (!step) return offset
     consumed += step.consumed

@@ -2,11 +2,13 @@
 import { runToCompletion } from '../../lib/steps.ts'
 import { isRecord, type UnstructuredObject } from '../../lib/unstructured.ts'
 import { decodeManifestText } from '../../manifests/decode-text.ts'
-import { isList, parseDocument, splitDocuments } from '../../manifests/parse-documents.ts'
+import { flattenList } from '../../manifests/extract-objects.ts'
+import { parseDocument, splitDocuments } from '../../manifests/parse-documents.ts'
 import type { NamedFileContent } from '../../manifests/parse-manifest.ts'
+import type { ManifestLocation } from '../../manifests/source-position.ts'
 
-/** An unvalidated object, and the file that defines it. */
-export type FoundObject = Readonly<{ file: string; object: UnstructuredObject }>
+/** An unvalidated object, and where it is defined. */
+export type FoundObject = Readonly<{ file: string; object: UnstructuredObject; location: ManifestLocation }>
 
 /** Returns the objects of the documents whose text matches all patterns. Other documents are not parsed. */
 export function searchObjects(contents: readonly NamedFileContent[], patterns: readonly RegExp[]): FoundObject[] {
@@ -16,10 +18,15 @@ export function searchObjects(contents: readonly NamedFileContent[], patterns: r
     const { text } = decodeManifestText(bytes)
     if (!isMatch(text)) return []
 
-    const documents = Array.from(splitDocuments(text), ({ start, end }) => text.slice(start, end)).filter(isMatch)
-    const values = documents.map((document) => runToCompletion(parseDocument(document, MAX_LIST_ITEMS)).value)
-    const objects = values.flatMap((value) => (isList(value) ? value.items : [value])).filter(isRecord)
-    return objects.map((object) => ({ file, object }))
+    return [...splitDocuments(text)].flatMap((range) => {
+      const document = text.slice(range.start, range.end)
+      if (!isMatch(document)) return []
+
+      const { value } = runToCompletion(parseDocument(document, MAX_LIST_ITEMS))
+      return [...flattenList(value)].flatMap(({ item, path }) =>
+        isRecord(item) ? { file, object: item, location: { ...range, path } } : [],
+      )
+    })
   })
 }
 

@@ -1,10 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Finds the namespace into which Flux, Argo CD or the Helm controller of k3s installs the load balancer. */
+/** Finds the objects with which Flux, Argo CD or the Helm controller of k3s installs the load balancer. */
 
 import { DNS_LABEL } from '../../lib/object-names.ts'
-import { getNestedField, getNestedList, getNestedString, type UnstructuredObject } from '../../lib/unstructured.ts'
+import {
+  asRecord,
+  getNestedField,
+  getNestedList,
+  getNestedString,
+  type UnstructuredObject,
+} from '../../lib/unstructured.ts'
 import { getApiGroup } from '../../manifests/kinds.ts'
 import type { NamedFileContent } from '../../manifests/parse-manifest.ts'
+import { descend } from '../../manifests/source-position.ts'
 import { Kustomizations } from './kustomizations.ts'
 import { type FoundObject, searchObjects } from './search-objects.ts'
 
@@ -17,32 +24,39 @@ const CHART_PATTERN = /(?:^|\/)metallb(?:-v?\d[\w.+-]*\.tgz|[:@][\w.:+-]+|\/)?$/
 const CHART_DIRECTORY_PATTERN = /(?:^|\/)(?:helm|charts)\/metallb\/?$/
 
 /**
- * Returns the namespace into which a HelmRelease, an Application or a HelmChart in these files installs the chart.
- * Returns undefined if there is none, if several disagree, or if the namespace is a placeholder.
+ * One installation of the chart. `settings` is the part of its object that has the Helm values, and `location` is that
+ * of this part. `namespace` is '' if the object names none.
  */
-export function findInstallNamespace(contents: readonly NamedFileContent[]): string | undefined {
+export type ChartRelease = FoundObject & Readonly<{ settings: UnstructuredObject; namespace: string }>
+
+/** Returns each HelmRelease, HelmChart and source of an Application in these files that installs the chart. */
+export function findChartReleases(contents: readonly NamedFileContent[]): readonly ChartRelease[] {
   const found = searchObjects(contents, [KIND_PATTERN, /metallb|chartRef/])
-  if (found.length === 0) return undefined
+  if (found.length === 0) return []
 
   const kustomizations = new Kustomizations(contents)
   const objects = found.filter(({ file }) => !kustomizations.isPatch(file))
-  const namespaces = objects.flatMap(({ file, object }) => {
+  return objects.flatMap(({ file, object, location }) => {
     const ownNamespace = kustomizations.findNamespace(file) || getNestedString(object, 'metadata', 'namespace')
-    const targetNamespace = getNestedString(object, 'spec', 'targetNamespace') || ownNamespace
+    const namespace = getNestedString(object, 'spec', 'targetNamespace') || ownNamespace
+    const release = { file, object, namespace, settings: asRecord(object['spec']), location: descend(location, 'spec') }
 
     switch (getGroupKind(object)) {
       case 'helm.toolkit.fluxcd.io/HelmRelease':
-        return CHART_PATTERN.test(findFluxChart(object, objects)) ? [targetNamespace] : []
+        return CHART_PATTERN.test(findFluxChart(object, objects)) ? release : []
       case 'helm.cattle.io/HelmChart':
-        return CHART_PATTERN.test(getNestedString(object, 'spec', 'chart')) ? [targetNamespace] : []
+        return CHART_PATTERN.test(findK3sChart(object)) ? release : []
       case 'argoproj.io/Application':
-        return listArgoNamespaces(object)
+        return listArgoReleases(release)
       default:
         return []
     }
   })
+}
 
-  const [namespace = '', ...others] = new Set(namespaces)
+/** Returns the namespace of the releases, or undefined if there is none, if they disagree, or if it is a placeholder. */
+export function findInstallNamespace(releases: readonly ChartRelease[]): string | undefined {
+  const [namespace = '', ...others] = new Set(releases.map((release) => release.namespace))
   return others.length === 0 && DNS_LABEL.test(namespace) ? namespace : undefined
 }
 
@@ -62,14 +76,25 @@ function findFluxChart(release: UnstructuredObject, objects: readonly FoundObjec
   return getNestedString(source?.object, 'spec', 'url') || getNestedString(source?.object, 'spec', 'chart') || name
 }
 
-/** Returns the namespace of each source of an Application that is the chart. */
-function listArgoNamespaces({ spec }: UnstructuredObject): readonly string[] {
-  // Argo CD ignores `source` if there are `sources`.
-  const listed = getNestedList(spec, 'sources')
-  const sources = listed.length > 0 ? listed : [getNestedField(spec, 'source')]
+/** Returns the chart of a HelmChart. If the archive is embedded as `chartContent`, the object's name counts. */
+function findK3sChart(object: UnstructuredObject): string {
+  return getNestedString(object, 'spec', 'chart') || getNestedString(object, 'metadata', 'name')
+}
 
-  const destination = getNestedString(spec, 'destination', 'namespace')
-  return sources.filter(isChartSource).map((source) => getNestedString(source, 'helm', 'namespace') || destination)
+/** Returns a release for each source of an Application that is the chart. The given `settings` are its spec. */
+function listArgoReleases({ settings: spec, ...application }: ChartRelease): readonly ChartRelease[] {
+  // Argo CD ignores `source` if there are `sources`.
+  const listed = getNestedList(spec, 'sources').map((source, index) => ({ source, path: ['sources', index] }))
+  const sources = listed.length > 0 ? listed : [{ source: spec['source'], path: ['source'] }]
+
+  return sources
+    .filter(({ source }) => isChartSource(source))
+    .map(({ source, path }) => ({
+      ...application,
+      settings: asRecord(getNestedField(source, 'helm')),
+      location: descend(application.location, ...path, 'helm'),
+      namespace: getNestedString(source, 'helm', 'namespace') || getNestedString(spec, 'destination', 'namespace'),
+    }))
 }
 
 function isChartSource(source: unknown): boolean {
