@@ -127,7 +127,6 @@ test('the guides to ingress controllers and high availability work as written', 
     await tutorial.run('Step 1: Configure the router')
     await fixture.startRouter()
     await tutorial.runUntil('Step 4: Send a request')
-    await tutorial.run('Step 6: Detect failures with BFD')
 
     for (const keepalived of await startRedundantRouters(fixture)) t.after(() => keepalived.terminate('SIGTERM'))
     await page.run('3. Add a second router')

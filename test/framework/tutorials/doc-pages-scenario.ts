@@ -76,7 +76,7 @@ export async function runDocPagesScenario(t: TestContext, { hasGuides }: { hasGu
     )
   }
 
-  await t.test('first-bgp-session.md peers with FRR, reaches a Service through it, and brings BFD up', async () => {
+  await t.test('first-bgp-session.md peers with FRR, brings BFD up, and reaches a Service', async () => {
     const page = getPage('tutorials/first-bgp-session')
     await page.runUntil('Step 2: Peer the cluster with the router')
     await fixture.startRouter()
