@@ -7,7 +7,12 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { parse } from 'yaml'
-import { formatAssignedServiceYaml, formatL2AdYaml, formatPoolYaml } from '../framework/builders/manifest-builders.ts'
+import {
+  formatAssignedServiceYaml,
+  formatL2AdYaml,
+  formatPoolYaml,
+  formatServiceYaml,
+} from '../framework/builders/manifest-builders.ts'
 import { parseCodeBlocks } from '../framework/markdown-blocks.ts'
 import { ROOT, readRepoFile } from '../framework/repo-files.ts'
 
@@ -40,7 +45,19 @@ for (const { name, manifests, status, output } of CASES) {
 }
 
 const workflow = parseCodeBlocks(guide).find(({ text }) => text.startsWith('# .github/workflows/'))
-const gateStep: string = parse(workflow?.text ?? '').jobs.gate.steps.at(-1).run
+const [checkStep, gateStep] = parse(workflow?.text ?? '').jobs.gate.steps.slice(-2)
+
+test('the workflow of dry-run.md accepts a Service that requests a pool which only the cluster has', (t) => {
+  const cwd = mkdtempSync(join(tmpdir(), 'metallb-gate-guide-'))
+  t.after(() => rmSync(cwd, { recursive: true }))
+  writeFileSync(join(cwd, 'rendered.yaml'), COMMON + formatServiceYaml('web', ', loadBalancerIP: 192.0.2.130'))
+
+  const env = { ...process.env, PATH: `${join(ROOT, 'bin')}:${process.env.PATH}` }
+  const result = spawnSync('bash', ['-ec', checkStep.run], { cwd, env, encoding: 'utf8' })
+
+  assert.equal(result.status, 0, result.stdout + result.stderr)
+})
+
 /** Replaces the arguments up to --cluster with an export, and runs the CLI. */
 const CLI_WITHOUT_CLUSTER = 'metallb() { shift 4; "$CLI" simulate cluster.yaml "$@"; }'
 
@@ -57,7 +74,7 @@ for (const { description, status } of [
     const summary = join(cwd, 'summary.md')
     const runner = { RUNNER_TEMP: cwd, GITHUB_STEP_SUMMARY: summary, GATE_KUBECONFIG: '', DESCRIPTION: description }
     const env = { ...process.env, ...runner, CLI: join(ROOT, 'bin/metallb') }
-    const result = spawnSync('bash', ['-ec', `${CLI_WITHOUT_CLUSTER}\n${gateStep}`], { cwd, env, encoding: 'utf8' })
+    const result = spawnSync('bash', ['-ec', `${CLI_WITHOUT_CLUSTER}\n${gateStep.run}`], { cwd, env, encoding: 'utf8' })
 
     assert.equal(result.status, status, result.stderr)
     assert.match(result.stdout, /Service\/default\/web/)

@@ -88,6 +88,9 @@ const fromFlux = (name: string) =>
 const fromArgo = (object: string) => `annotations: { argocd.argoproj.io/tracking-id: "net:${object}" }`
 const FLUX_LAN = withMetadata(lan(), fromFlux('net'))
 const FLUX_WEB = withMetadata(RUNNING.web, fromFlux('net'))
+const namespace = (name: string, metadata: string) =>
+  `---\n{ apiVersion: v1, kind: Namespace, metadata: { name: ${name}, ${metadata} } }\n`
+const SHOP = withMetadata(formatAssignedServiceYaml('shop', ['192.0.2.21']), `namespace: team, ${fromFlux('shop')}`)
 const WITH_PASSWORD = { r1: peer('passwordSecret: { name: s }') }
 const RENAMED_SECRET = secret('old').replace('name: s,', 'name: s-5f7k2,')
 
@@ -404,6 +407,27 @@ const CASES: readonly (Change & Readonly<{ name: string; expected: readonly stri
       lan: FLUX_LAN,
       web: withMetadata(FLUX_WEB, 'annotations: { kustomize.toolkit.fluxcd.io/prune: disabled }'),
     },
+    expected: [],
+  },
+  {
+    name: "a Namespace that Flux would delete, with another source's Service",
+    cluster: { lan: FLUX_LAN, team: namespace('team', fromFlux('net')), shop: SHOP },
+    expected: ['address Service/team/shop'],
+  },
+  {
+    name: 'a Namespace that Flux would delete, while the files keep its Service',
+    both: { shop: SHOP },
+    cluster: { lan: FLUX_LAN, team: namespace('team', fromFlux('net')) },
+    expected: ['address Service/team/shop'],
+  },
+  {
+    name: "the installation's Namespace, which Flux would delete",
+    cluster: { lan: FLUX_LAN, own: namespace('metallb-system', fromFlux('net')) },
+    expected: ['announcement Service/default/api', 'announcement Service/default/db', WEB_LAYER_2],
+  },
+  {
+    name: 'a Namespace that Flux applies from other files',
+    cluster: { lan: FLUX_LAN, team: namespace('team', fromFlux('shop')), shop: SHOP },
     expected: [],
   },
   { name: 'a Service of unknown origin that the files lack', expected: [], assumes: 'omitted' },
