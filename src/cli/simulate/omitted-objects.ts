@@ -2,6 +2,7 @@
 /**
  * Judges the Services and password Secrets that the files of a step with `--prune` lack. Most of them come from
  * elsewhere, so the simulation keeps them. One counts as deleted only if it came from the same source as the files.
+ * The same holds for a Namespace, whose deletion takes everything in it along.
  */
 
 import { getObjectKey, type KubeObject } from '../../lib/kube-object.ts'
@@ -28,10 +29,15 @@ export function* judgeOmittedObjects(before: StepSnapshot, after: StepSnapshot):
   const cause = 'It came from the same source as these files, which no longer contain it, so a sync deletes it.'
   const assumed: string[] = []
 
+  const deletedNamespaces = new Set(
+    [...deleted].flatMap(({ kind, metadata }) => (kind === 'Namespace' ? metadata.name : [])),
+  )
+  yield* listNamespaceLosses(before, deletedNamespaces)
+
   for (const object of omitted) {
     const { namespace, name } = object.metadata
     const running = object.kind === 'Service' && before.services.get(`${namespace}/${name}`)
-    if (!running || running.pool === null) continue
+    if (!running || running.pool === null || deletedNamespaces.has(namespace)) continue
 
     if (deleted.has(object)) yield buildServiceDisruption('address', running, cause)
     else assumed.push(`Service/${running.service.key}`)
@@ -61,6 +67,28 @@ export function* judgeOmittedObjects(before: StepSnapshot, after: StepSnapshot):
   if (assumed.length === 0) return
   const message = `The files lack ${formatList(assumed)}. The simulation assumes that a sync of these files deletes none of them.`
   yield { code: 'omitted', message }
+}
+
+/** Yields the Services that are deleted with their Namespace, or that lose the speakers with the installation's. */
+function* listNamespaceLosses(
+  { services, settings }: StepSnapshot,
+  deleted: ReadonlySet<string>,
+): Generator<Judgement> {
+  for (const running of services.values()) {
+    if (running.pool === null) continue
+
+    const { namespace } = running.service
+    if (deleted.has(namespace)) {
+      yield buildServiceDisruption('address', running, describeDeletion(namespace, 'this Service'))
+    } else if (deleted.has(settings.namespace)) {
+      const message = describeDeletion(settings.namespace, 'the speakers and the pools')
+      yield buildServiceDisruption('announcement', running, message)
+    }
+  }
+}
+
+function describeDeletion(namespace: string, content: string): string {
+  return `The files no longer contain Namespace ${namespace}, so a sync deletes it together with ${content}.`
 }
 
 /** Returns the Flux Kustomization, the Argo CD Application or the Helm release that has applied an object. */
