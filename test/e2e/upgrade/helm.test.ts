@@ -5,13 +5,14 @@ import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { delimiter, dirname, join } from 'node:path'
 import { test } from 'node:test'
+import { HISTORY_CONFIG_MAP } from '../../../src/findings/incident-history.ts'
 import { buildService } from '../../framework/apiserver/object-builders.ts'
 import { parseSteps } from '../../framework/cluster/doc-transcript.ts'
 import { getReleasedPath } from '../../framework/released-version.ts'
 import { ReaderShell } from '../../framework/tutorials/doc-page-runner.ts'
-import { HELM } from './installers.ts'
+import { HELM, waitForRollout } from './installers.ts'
 import { createUpgradeFixture, runRollbackStep, runUpgradeSteps } from './scenario.ts'
-import { createService } from './stored-state.ts'
+import { assertContains, createService, readStoredState, storeIncident } from './stored-state.ts'
 
 const BACKUP_GUIDE = 'docs/guides/backup.md'
 const CURRENT_GUIDE = join(import.meta.dirname, '../../..', BACKUP_GUIDE)
@@ -42,8 +43,19 @@ test('Helm upgrades from the released version and rolls back', async (t) => {
   await runUpgradeSteps(t, fixture)
   await runRollbackStep(t, fixture)
 
-  await t.test('the current version restores each address from the backup of the released version', async () => {
+  await t.test('a further upgrade continues the history, and loses none of it', async () => {
+    const key = `configmaps/${HISTORY_CONFIG_MAP}`
+    const history = (await readStoredState(fixture))[key]
+    assert.ok(history)
+
     await HELM.upgrade(fixture)
+    await waitForRollout(fixture, HELM)
+    await storeIncident(fixture)
+
+    assertContains(await readStoredState(fixture), { [key]: history })
+  })
+
+  await t.test('the current version restores each address from the backup of the released version', async () => {
     await runScript(readGuideScript(CURRENT_GUIDE, /^1\. /))
     await runScript(DELETE_EVERYTHING)
 

@@ -29,6 +29,7 @@ import {
   FROM_KEPT_POOL,
   readStoredState,
   storeEachFormat,
+  storeIncident,
 } from './stored-state.ts'
 
 const CONNECTIONS_PER_ADDRESS = 100
@@ -96,7 +97,8 @@ export async function runUpgradeSteps(t: TestContext, fixture: UpgradeFixture): 
 /** Rolls back after `runUpgradeSteps`, as a subtest. */
 export async function runRollbackStep(t: TestContext, fixture: UpgradeFixture): Promise<void> {
   await t.test('the rollback loses nothing stored, changes no address and breaks no connection', async (step) => {
-    // The current version leaves a retained address and a completed move to the released one.
+    // The current version leaves a history, a retained address and a completed move to the released one.
+    await storeIncident(fixture)
     await fixture.server.client.delete(buildService('newcomer'))
     await eventually(async () =>
       assertContains(await readStoredState(fixture), {

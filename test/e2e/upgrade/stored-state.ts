@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { gunzipSync } from 'node:zlib'
+import { HISTORY_CONFIG_MAP, type IncidentHistory, parseHistory } from '../../../src/findings/incident-history.ts'
 import { getNestedList, getNestedString } from '../../../src/lib/unstructured.ts'
 import type { Manifest } from '../../framework/apiserver/api-client.ts'
 import { runKubectl } from '../../framework/apiserver/kubectl.ts'
@@ -231,9 +232,44 @@ function omitMessage(status: unknown): object {
   return Object.fromEntries(Object.entries(status ?? {}).filter(([field]) => field !== 'message'))
 }
 
+function parseStoredHistory(configMap: Manifest): IncidentHistory {
+  const parsed = parseHistory(Object(configMap['data']))
+  assert.ok(parsed.ok && parsed.damagedLines === 0)
+  return parsed.history
+}
+
+/** A rollout adds incidents, and may end or extend the latest ones. Their causes and the names of their Services stay. */
+function pickHistory(configMap: Manifest): unknown {
+  const { since, incidents } = parseStoredHistory(configMap)
+  const entries = incidents.map(({ id, cause, services }) => {
+    const names = Object.fromEntries(services.map(({ name, effect }) => [`${effect} ${name}`, true]))
+    return [id, { cause, names }] as const
+  })
+  return { since, incidents: Object.fromEntries(entries) }
+}
+
+/** Drains and undrains a node, and waits until the history has that incident. Version 0.1.0 keeps no history. */
+export async function storeIncident(cluster: E2eCluster): Promise<void> {
+  const startMs = Date.now()
+  const findDrain = async () => {
+    const { incidents } = parseStoredHistory(
+      await cluster.server.client.get(`${CORE}/configmaps/${HISTORY_CONFIG_MAP}`),
+    )
+    const drain = incidents.find(({ cause, start }) => cause === 'drained' && Date.parse(start) > startMs - 1000)
+    return drain?.witness ? drain : assert.fail('the history lacks the drain')
+  }
+
+  await runKubectl(cluster, 'annotate', 'node', 'node-2', 'metallb.io/drain=history')
+  await eventually(findDrain)
+
+  await runKubectl(cluster, 'annotate', 'node', 'node-2', 'metallb.io/drain-')
+  await eventually(async () => assert.ok((await findDrain()).end))
+}
+
 /** Of the reports and of the ConfigMaps that the installation brings, only the existence is compared. */
 function pickConfigMapData(configMap: Manifest): unknown {
   if (configMap.metadata.name === 'metallb-approved-addresses') return configMap['data']
+  if (configMap.metadata.name === HISTORY_CONFIG_MAP) return pickHistory(configMap)
   if (configMap.metadata.name !== 'metallb-last-valid') return {}
 
   const compressed = Buffer.from(getNestedString(configMap, 'binaryData', 'configuration.json.gz'), 'base64')
