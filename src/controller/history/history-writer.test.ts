@@ -75,6 +75,19 @@ test('HistoryWriter merges a report once, although the write fails, the leader c
   assert.deepEqual(store.read().incidents, expected)
 })
 
+test('HistoryWriter does not take a death for over because only its moves are reported', async () => {
+  const { clock, store, publish, startMs } = createStore()
+  publish(1, [buildIncident({ startMs, durationMs: null })])
+
+  store.lead()
+  await clock.advance(SETTLE_MS)
+
+  assert.deepEqual(
+    store.read().incidents.map(({ end }) => end),
+    [undefined],
+  )
+})
+
 test('HistoryWriter counts the reports that are missing, invalid or from the far future', async () => {
   const { clock, store, publish, startMs } = createStore()
   publish(1, [null, { id: 7 }, buildIncident({ startMs: startMs + HISTORY_RETENTION_MS }), buildIncident({ startMs })])

@@ -72,13 +72,8 @@ function mergeReport(incidents: Incident[], report: Incident): void {
   if (index < 0) index = incidents.findIndex((incident) => isSameIncident(incident, report))
 
   const known = incidents[index]
-  if (known) {
-    incidents[index] = combine(known, report)
-    return
-  }
-
-  // A report of moves does not say that their cause goes on. Only one with a witness does.
-  incidents.push(report.witness ? report : { ...report, end: report.end ?? report.start })
+  if (known) incidents[index] = combine(known, report)
+  else incidents.push(report)
 }
 
 function isSameIncident(known: Incident, report: Incident): boolean {
