@@ -218,8 +218,9 @@ async function saveOutputs(fixture: Fixture): Promise<void> {
     'status.txt': ['status'],
     'explain-service.txt': ['explain', 'service', 'solo'],
   }
-  for (const [file, args] of Object.entries(commands))
+  for (const [file, args] of Object.entries(commands)) {
     writeFileSync(join(OUTPUT, file), await runPlugin(fixture, ...args))
+  }
 
   await buildWebUi()
   await runPlugin(fixture, 'ui', '-o', join(OUTPUT, 'ui.html'))
