@@ -158,3 +158,32 @@ test('GratuitousAnnounceSchedule.cancel also drops an address from a batch that 
 
   assert.deepEqual(schedule.takeDue(0, 100), ['9'])
 })
+
+/** Lets one address arrive every 10 ms, as on a slow node. Returns the rounds that are sent in the meantime. */
+function moveSlowly(schedule: GratuitousAnnounceSchedule, count: number): string[] {
+  const sent: string[] = []
+  for (let index = 0; index < count; index++) {
+    schedule.announce(String(index), 10 * index)
+    sent.push(...schedule.takeDue(10 * index, count))
+  }
+  return sent
+}
+
+test('GratuitousAnnounceSchedule sends the later rounds of a mass move after its last address, in their batches', () => {
+  const schedule = new GratuitousAnnounceSchedule()
+
+  // The first hundred addresses could be a small move, and some of them get their second round.
+  const during = moveSlowly(schedule, 500)
+  const first = Array.from({ length: 400 }, (_, index) => String(100 + index))
+  assert.deepEqual(during.slice(-400), first)
+
+  const batches = [...collectBatches(schedule).values()]
+  assert.equal(during.length + batches.flat().length, 5 * 500)
+  assert.equal(Math.max(...batches.map(({ length }) => length)), 100)
+})
+
+test('GratuitousAnnounceSchedule sends later rounds although addresses never stop arriving', () => {
+  const sent = moveSlowly(new GratuitousAnnounceSchedule(), 1300)
+
+  assert.ok(sent.filter((ip) => ip === '200').length > 1)
+})
