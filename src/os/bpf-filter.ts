@@ -85,12 +85,17 @@ export function areBpfFilterPrefixSetsEqual(a: BpfFilterPrefixSet, b: BpfFilterP
 function listPrefixes(sortedKeys: Uint32Array, prefixBits: number, limit: number): number[] | undefined {
   const mask = toPrefixMask(prefixBits)
   const values: number[] = []
-  for (const key of sortedKeys) {
-    const value = (key & mask) >>> 0
+  let previous = -1
+
+  // A failover runs this loop in each time slice, without V8's optimizing compilers, so it avoids iterators and calls.
+  for (let at = 0, { length } = sortedKeys; at < length; at++) {
+    const value = ((sortedKeys[at] ?? 0) & mask) >>> 0
     // The keys are sorted, so equal prefixes are adjacent.
-    if (value === values.at(-1)) continue
+    if (value === previous) continue
     if (values.length === limit) return undefined
+
     values.push(value)
+    previous = value
   }
   return values
 }

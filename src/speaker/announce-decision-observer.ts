@@ -26,7 +26,7 @@ export type PlannedService = Readonly<{
  * it.
  */
 export interface AnnounceDecisionObserver {
-  /** Called each time a Service is planned, even if its plan is unchanged. */
+  /** Called for each plan, even an unchanged one, once all plans of its pass have been applied. */
   onPlanned(planned: PlannedService): void
   /** Called when every Service is planned for this state. */
   onAllPlanned?(clusterState: ClusterState): void
