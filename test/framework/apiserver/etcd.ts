@@ -9,6 +9,19 @@ export async function compactEtcdHistory(url: string): Promise<void> {
   await postJson(`${url}/v3/kv/compaction`, { revision: header.revision, physical: true })
 }
 
+/**
+ * Stores values in one transaction, which is far faster than creating objects through the API server. They must be of
+ * different resources, because watches miss objects that share a resourceVersion.
+ */
+export async function putEtcdValues(url: string, values: readonly (readonly [string, string])[]): Promise<void> {
+  const success = values.map(([key, value]) => ({ request_put: { key: encode(key), value: encode(value) } }))
+  await postJson(`${url}/v3/kv/txn`, { success })
+}
+
+function encode(text: string): string {
+  return Buffer.from(text).toString('base64')
+}
+
 async function postJson(url: string, body: object): Promise<{ header: { revision: string } }> {
   const sent = request(url, { method: 'POST', headers: { 'Content-Type': 'application/json' } })
   sent.end(JSON.stringify(body))
