@@ -2,7 +2,7 @@
 /** Tests in simulated time that each fault becomes one incident, with the gaps that a client sees. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { Incident } from '../../src/findings/incident-history.ts'
+import { countRecentNodeLosses, type Incident } from '../../src/findings/incident-history.ts'
 import { buildBgpAdvertisement, buildPeerObject } from '../framework/builders/model/kube-objects.ts'
 import { IDLE_BGP_ANNOUNCER } from '../framework/builders/speaker/connection-forwarding-fixture.ts'
 import { HistoryCluster } from '../framework/fake/history-cluster.ts'
@@ -32,6 +32,14 @@ function putSolo(cluster: HistoryCluster, node: number, pods: readonly Condition
   const endpoints = pods.map((conditions) => ({ addresses: ['10.1.0.1'], nodeName: `node${node}`, conditions }))
   cluster.api.put(service)
   cluster.api.put({ ...slice, endpoints })
+}
+
+function useOnlyBgp({ api }: HistoryCluster): void {
+  const metadata = { name: 'a', namespace: 'metallb-system', labels: {}, annotations: {} }
+  const nodeSelectors = [{ matchLabels: { none: 'none' } }]
+  api.put(buildPeerObject('tor'))
+  api.put(buildBgpAdvertisement('all'))
+  api.put({ apiVersion: 'metallb.io/v1beta1', kind: 'L2Advertisement', metadata, spec: { nodeSelectors } })
 }
 
 /** Returns the incidents of some kinds, the oldest first. */
@@ -191,6 +199,47 @@ test('a drain and a rollout are planned incidents', async () => {
   ])
 })
 
+for (const { hasLocalPod, kind, losses } of [
+  { hasLocalPod: false, kind: 'planned', losses: [] },
+  { hasLocalPod: true, kind: 'failure', losses: [['node2', 1]] },
+]) {
+  test(`the power loss of a drained node ${hasLocalPod ? 'with' : 'without'} a Service has the kind ${kind}`, async () => {
+    const cluster = await start()
+    if (hasLocalPod) putSolo(cluster, 2, [{ ready: true }])
+    cluster.setDrained(2)
+    await cluster.advance(10_000)
+
+    cluster.crash(cluster.getNode(2))
+    await cluster.advance(20_000)
+    await cluster.restart(2)
+    await cluster.advance(SETTLE_MS)
+
+    const incidents = listIncidents(cluster, /./)
+    assert.deepEqual(summarize(incidents), ['drained node2 open', 'speakerDied node2'])
+    assert.equal(incidents[1]?.kind, kind)
+    assert.deepEqual([...countRecentNodeLosses(incidents, cluster.clock.wallMs())], losses)
+  })
+}
+
+test('a handover that restarts the only BGP session of a Service is planned', async () => {
+  const settings = { bgpAnnouncer: IDLE_BGP_ANNOUNCER }
+  const cluster = await start(3, settings)
+  useOnlyBgp(cluster)
+  putSolo(cluster, 1, [{ ready: true }])
+  await cluster.advance(5000)
+
+  await cluster.runUntilSettled(cluster.getNode(1).speaker.stop({ hasSuccessor: true }))
+  cluster.crash(cluster.getNode(1))
+  const { speaker, membership } = await cluster.addSpeaker(1, settings)
+  membership.speakerList.updateMetadata({ noBgpSession: true })
+  await cluster.runUntilSettled(speaker.start())
+  await cluster.advance(3000)
+  membership.speakerList.updateMetadata({ noBgpSession: false })
+  await cluster.advance(SETTLE_MS)
+
+  assert.deepEqual(summarize(listIncidents(cluster, /./)), ['speakerStopped node1'])
+})
+
 test('Pods that are unready or replaced make one record for their Service, with the sum of the gaps', async () => {
   const cluster = await start()
 
@@ -235,11 +284,7 @@ test('with BGP, only the loss of the last session is an outage, and a dead node 
   const cluster = await start(3, { bgpAnnouncer: IDLE_BGP_ANNOUNCER })
   const setSession = (number: number, isUp: boolean) =>
     cluster.getNode(number).membership.speakerList.updateMetadata({ noBgpSession: !isUp })
-  const metadata = { name: 'a', namespace: 'metallb-system', labels: {}, annotations: {} }
-  const nodeSelectors = [{ matchLabels: { none: 'none' } }]
-  cluster.api.put(buildPeerObject('tor'))
-  cluster.api.put(buildBgpAdvertisement('all'))
-  cluster.api.put({ apiVersion: 'metallb.io/v1beta1', kind: 'L2Advertisement', metadata, spec: { nodeSelectors } })
+  useOnlyBgp(cluster)
 
   for (const number of [0, 1, 2]) {
     await cluster.advance(10_000)

@@ -55,6 +55,23 @@ test('HistoryWriter merges the reports of 500 witnesses with different clocks in
   assert.equal(incident?.services.at(-1)?.gapMilliseconds, 8)
 })
 
+for (const witnessNumber of [1, 3]) {
+  test(`HistoryWriter takes the duration from witness ${witnessNumber}, although the clock of node 2 is slow`, async () => {
+    const { clock, store, publish, startMs } = createStore()
+    const reports = new Map([
+      [witnessNumber, buildIncident({ id: 'death', startMs, witness: 'a/1', services: [] })],
+      [2, buildIncident({ id: 'death', startMs: startMs - 300_000, durationMs: null })],
+    ])
+    for (const number of [1, 2, 3]) publish(number, reports.has(number) ? [reports.get(number)] : [])
+
+    store.lead()
+    await clock.advance(SETTLE_MS)
+
+    const durationsMs = store.read().incidents.map(({ start, end = '' }) => Date.parse(end) - Date.parse(start))
+    assert.deepEqual(durationsMs, [60_000])
+  })
+}
+
 test('HistoryWriter merges a report once, although the write fails, the leader changes and the journal returns', async () => {
   const { clock, store, publish, startMs } = createStore()
   const report = buildIncident({ startMs })
