@@ -34,6 +34,12 @@ const CASES = [
   { name: 'accepts a healthy cluster', verdict: HEALTHY, failures: [], expected: [] },
   { name: 'accepts a reported outage', verdict: UNREACHABLE, failures: OUTAGE, expected: [] },
   { name: 'rejects a silent outage of one family', verdict: HEALTHY, failures: OUTAGE, expected: MISSED },
+  {
+    name: 'rejects a silent outage beside a warning about past losses',
+    verdict: { ...UNREACHABLE, findings: [{ code: 'nodeFlapping', severity: 'warning' }] } satisfies DoctorVerdict,
+    failures: OUTAGE,
+    expected: MISSED,
+  },
   { name: 'accepts a few lost requests', verdict: HEALTHY, failures: buildFailures(9, 125_000), expected: [] },
   {
     name: 'accepts an outage of a Service that is not checked',

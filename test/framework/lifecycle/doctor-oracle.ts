@@ -38,7 +38,7 @@ const UNREACHABLE_CODES: ReadonlySet<Finding['code']> = new Set(['dataPathFailed
 /** Returns a message for each silent outage and each false alarm. */
 export function findDisagreements(verdict: DoctorVerdict, client: ClientRecord): string[] {
   const isListed = (name: string) => isListedAsNotChecked(`default/${name}`, verdict.notChecked)
-  const missed = verdict.exitStatus === 0 ? listFailingServices(client).filter((name) => !isListed(name)) : []
+  const missed = seesNoPresentProblem(verdict) ? listFailingServices(client).filter((name) => !isListed(name)) : []
   const falseAlarms = [...client.addresses].flatMap(([name, ips]) => {
     if (client.failures.some(({ ip, atMs }) => ips.includes(ip) && atMs >= client.fromMs)) return []
     if (client.unbalancedIps.some((ip) => ips.includes(ip))) return []
@@ -49,6 +49,12 @@ export function findDisagreements(verdict: DoctorVerdict, client: ClientRecord):
     return finding ? `doctor reports ${finding.code} for ${name}, which the client always reaches` : []
   })
   return [...missed.map((name) => `doctor exits with 0, although requests to ${name} fail`), ...falseAlarms]
+}
+
+/** The test's own faults keep the warning `nodeFlapping` up for an hour, which must not pass for the report of an outage. */
+function seesNoPresentProblem({ exitStatus, findings }: DoctorVerdict): boolean {
+  const problems = findings.filter(({ severity }) => severity !== 'note')
+  return exitStatus === 0 || (problems.length > 0 && problems.every(({ code }) => code === 'nodeFlapping'))
 }
 
 /** Reports whether a line names the current path of a Service, and not only its other ports or its successor. */
