@@ -164,12 +164,13 @@ export function sortNewestFirst(incidents: readonly Incident[]): readonly Incide
   return incidents.toSorted((a, b) => Date.parse(b.start) - Date.parse(a.start))
 }
 
-/** Counts for each node how often it has stopped responding in the past hour. Other nodes have no entry. */
+/** Counts the unplanned losses of each node in the past hour. Other nodes have no entry. */
 export function countRecentNodeLosses(incidents: readonly Incident[], nowMs: number): ReadonlyMap<string, number> {
   const losses = new Map<string, number>()
-  for (const { cause, node, start } of incidents) {
+  for (const { kind, cause, node, start } of incidents) {
     const isRecent = nowMs - Date.parse(start) < NODE_LOSS_WINDOW_MS
-    if (cause === 'speakerDied' && node && isRecent) losses.set(node, (losses.get(node) ?? 0) + 1)
+    const isLoss = kind === 'failure' && cause === 'speakerDied'
+    if (isLoss && node && isRecent) losses.set(node, (losses.get(node) ?? 0) + 1)
   }
   return losses
 }

@@ -1,18 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Finds out whether any node announces a Service, and what has changed if none does any more. */
+import { isAnnouncedWithoutEndpoints } from '../model/service/compatibility.ts'
 import type { Endpoint } from '../model/service/endpoint-slice.ts'
 import type { ServiceWithEndpoints } from '../model/service/service-types.ts'
 import { planBgp } from './bgp.ts'
 import { findServiceAdvertisements, resolveAssignedAddresses } from './eligibility.ts'
 import { hasL2Announcer, planL2ForAllNodes } from './l2.ts'
 import { selectLiveRoutes } from './last-routes.ts'
+import type { MoveCause } from './move-cause.ts'
 import type { ClusterState } from './planner-input.ts'
 
 /** `speakerGone` leaves it to the memberlist whether the speaker has died or left. */
 export type OutageCause =
   | Readonly<{ cause: 'speakerGone'; node: string; isLayer2: boolean }>
   | Readonly<{
-      cause: 'noEndpoints' | 'podMoved' | 'noSession' | 'nodeNotReady' | 'interfaceUnusable' | 'configurationChanged'
+      cause: MoveCause | 'noSession'
       message: string
       node?: string
       peer?: string
@@ -39,12 +41,20 @@ export function listServingNodes(endpoints: readonly Endpoint[]): ReadonlySet<st
   return new Set(endpoints.flatMap(({ canServe, nodeName }) => (canServe && nodeName ? nodeName : [])))
 }
 
+/** Returns the ID of a speaker's process. In a handover, it changes although the node stays in the memberlist. */
+function readInstanceId(node: string, { metadata }: ClusterState): unknown {
+  const known = metadata.get(node) ?? {}
+  return 'instanceId' in known ? known.instanceId : undefined
+}
+
 function findRouteSender(cached: ServiceWithEndpoints, state: ClusterState): string | undefined {
   const { service, endpoints } = cached
   const assigned = resolveAssignedAddresses(service, state.model)
   if (!assigned.ok || state.model.peers.length === 0) return undefined
 
   // Only the likely nodes are planned, because there may be a thousand.
+  if (!endpoints.some(({ canServe }) => canServe) && !isAnnouncedWithoutEndpoints(service)) return undefined
+
   const { bgp } = findServiceAdvertisements(service, assigned.pool.name, state)
   const isLocal = service.externalTrafficPolicy === 'Local'
   const candidates = isLocal ? listServingNodes(endpoints).values() : bgp.values().flatMap(({ nodes }) => nodes)
@@ -71,6 +81,9 @@ export function findOutageCause(
   }
 
   if (!now.speakers.has(node)) return { cause: 'speakerGone', node, isLayer2: node === owner }
+  if (readInstanceId(node, now) !== readInstanceId(node, before.state)) {
+    return { cause: 'speakerStopped', node, message: `the speaker on ${node} was replaced` }
+  }
 
   const plan = planBgp(service, before.endpoints, { clusterState: now, node })
   const [route] = plan.lastRoutes ?? (plan.announce ? plan.routes : [])

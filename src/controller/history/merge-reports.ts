@@ -72,8 +72,17 @@ function mergeReport(incidents: Incident[], report: Incident): void {
   if (index < 0) index = incidents.findIndex((incident) => isSameIncident(incident, report))
 
   const known = incidents[index]
-  if (known) incidents[index] = combine(known, report)
-  else incidents.push(report)
+  const merged = classifyDeath(known ? combine(known, report) : report)
+  if (known) incidents[index] = merged
+  else incidents.push(merged)
+}
+
+/** A drained node may be switched off, which a witness reports as planned. It is a failure if a Service needed the node. */
+function classifyDeath(incident: Incident): Incident {
+  const { cause, services, omittedServices } = incident
+  return cause === 'speakerDied' && (services.length > 0 || omittedServices)
+    ? { ...incident, kind: 'failure' }
+    : incident
 }
 
 function isSameIncident(known: Incident, report: Incident): boolean {
@@ -92,7 +101,7 @@ function isSameIncident(known: Incident, report: Incident): boolean {
 function combine(known: Incident, report: Incident): Incident {
   const { end: knownEnd, isEndEstimated: _, ...knownFacts } = known
   const { end: reportedEnd, ...reportedFacts } = report
-  const start = Date.parse(report.start) < Date.parse(known.start) ? report.start : known.start
+  const start = selectStart(known, report)
 
   // A witness knows whether the cause still lasts. A further move only extends an incident that consists of moves.
   let facts: Incident = { ...known, start }
@@ -116,6 +125,15 @@ function combine(known: Incident, report: Incident): Incident {
     ...(omitted > 0 && { omittedServices: Math.min(omitted, Number.MAX_SAFE_INTEGER) }),
     services,
   }
+}
+
+/** Returns the earlier start. If the clocks disagree, it returns that of the witness, whose clock also gives the end. */
+function selectStart(known: Incident, report: Incident): string {
+  const leadMs = Date.parse(known.start) - Date.parse(report.start)
+  const doClocksDisagree = known.id === report.id && Math.abs(leadMs) > SAME_START_MS
+  if (doClocksDisagree) return report.witness ? report.start : known.start
+
+  return leadMs > 0 ? report.start : known.start
 }
 
 /** Reports whether the report is about a further incident of a workload, and not about the end of the known one. */

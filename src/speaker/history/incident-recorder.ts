@@ -9,6 +9,7 @@ import { isDeepStrictEqual } from 'node:util'
 import type { AddressMove } from '../../findings/address-move.ts'
 import type { Clock, Timer } from '../../lib/clock.ts'
 import { CoalescingTaskRunner } from '../../lib/coalescing-task-runner.ts'
+import { isNodeDrained } from '../../model/node/node.ts'
 import type { Endpoint } from '../../model/service/endpoint-slice.ts'
 import { resolveAssignedAddresses } from '../../plan/eligibility.ts'
 import { omitHiddenFields } from '../../plan/members/node-meta.ts'
@@ -183,7 +184,7 @@ export class IncidentRecorder implements Partial<AnnounceDecisionObserver> {
       if (departure) {
         const startMs = departure.lastHeardMs ?? atMs
         const facts = describeDeparture(node, departure, formatMonotonicTime(clock, startMs))
-        begun.push(this.#follow(facts, startMs))
+        begun.push(this.#follow(mayBeSwitchedOff(node, before) ? { ...facts, kind: 'planned' } : facts, startMs))
       } else if (now.metadata.get(node)?.drained && !before.metadata.get(node)?.drained) {
         const cause = { cause: 'drained', message: `${node} was drained`, node }
         const facts = describeIncident(cause, formatMonotonicTime(clock, atMs))
@@ -274,7 +275,8 @@ export class IncidentRecorder implements Partial<AnnounceDecisionObserver> {
 
     const ofNode = found === NO_READY_PODS ? this.#findIncidentOfPods(endpoints, atMs) : undefined
     const incident = ofNode ?? this.#followCause(found, key, lostMs)
-    incident.beginOutage(key, lostMs)
+    // In a handover, the other speakers do not see when the old speaker closes its sessions.
+    incident.beginOutage(key, lostMs, { isMeasured: found.cause !== 'speakerStopped' })
     this.#incidentByOutage.set(key, incident)
   }
 
@@ -356,6 +358,12 @@ function listWitnesses({ speakers, metadata }: ClusterState): readonly string[] 
     return 'electionVersion' in known && Number(known.electionVersion) >= JOURNAL_SINCE
   }
   return speakers.values().filter(keepsJournal).take(WITNESS_COUNT).toArray()
+}
+
+/** Reports whether a node is drained, shutting down or being deleted. Its speaker then often gets no time to leave. */
+function mayBeSwitchedOff(name: string, { model }: ClusterState): boolean {
+  const node = model.nodes.get(name)
+  return !node || node.leaving !== null || isNodeDrained(node, { onCordon: true })
 }
 
 /** Most changes of the metadata, such as the MAC address of a new Pod, affect no plan. */
