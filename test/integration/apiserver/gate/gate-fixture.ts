@@ -127,6 +127,8 @@ export class GateFixture {
   async observeWhenSettled(): Promise<Observation> {
     return await eventually(async () => {
       await sleep(500)
+      await this.#assertBfdIsUpAtRouters()
+
       const { services } = await this.#simulate()
       const addresses = await this.#listAddresses()
       assert.deepEqual(
@@ -216,7 +218,7 @@ export class GateFixture {
     const localAddress = host.config.address
     this.#routers.set(localAddress, router)
 
-    const session = { localAddress, remoteAs: CLUSTER_ASN, isPassive: true, bfd: { intervalMs: 1000, multiplier: 20 } }
+    const session = { localAddress, remoteAs: CLUSTER_ASN, isPassive: true, bfd: { intervalMs: 1000, multiplier: 5 } }
     const neighbors = [...NODE_ADDRESSES.values()].map((address) => ({
       ...session,
       address,
@@ -230,6 +232,25 @@ export class GateFixture {
     return new Map(
       items.map((service) => [`${service.metadata.namespace}/${service.metadata.name}`, getIngressIp(service)]),
     )
+  }
+
+  /**
+   * BIRD replaces its BFD session after a BGP reset, but the speaker reports the old one as up until it times out. The
+   * reset is over only when the new one is up.
+   */
+  async #assertBfdIsUpAtRouters(): Promise<void> {
+    const { routersByPeer, expectedSessions } = this.#listExpectedSessions()
+
+    for (const { routers } of this.#tenants.filter(({ hasBfd }) => hasBfd)) {
+      const [router = ''] = routers
+      const peer = routersByPeer.keys().find((name) => routersByPeer.get(name) === router)
+      const table = (await this.#routers.get(router)?.runCommand('show bfd sessions')) ?? ''
+
+      for (const [node, address] of NODE_ADDRESSES) {
+        if (!expectedSessions.has(`${node} ${peer}`)) continue
+        assert.match(table, new RegExp(`^${RegExp.escape(address)} +\\S+ +Up `, 'm'))
+      }
+    }
   }
 
   /** Returns the sessions that the tenants' manifests call for, each as `NODE BGPPEER`. */

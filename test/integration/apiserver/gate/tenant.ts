@@ -207,7 +207,7 @@ export class Tenant {
       return buildMetallbObject('BGPPeer', this.#getPeerName(router), spec, 'v1beta2')
     }
 
-    // The detection time of 20 s keeps a busy machine from ending a session.
+    // The detection time of 20 s keeps a router on a busy machine from ending a session.
     const interval = settings.bfdInterval
     const profile = buildMetallbObject('BFDProfile', this.name, {
       receiveInterval: interval,
