@@ -28,7 +28,7 @@ export async function readHistory(cluster: Cluster): Promise<Lookup<StoredHistor
     return { value: { since, dropped, damagedLines: parsed.damagedLines, incidents } }
   } catch (error) {
     if (!(error instanceof OperationalError)) throw error
-    const hint = isForbidden(error) ? '. Before version 0.2.0, there was no history, and no role granted this' : ''
+    const hint = isForbidden(error) ? '. The viewer role has this permission from version 0.2.0 on' : ''
     return { error: `${describeError(error)}${hint}` }
   }
 }
