@@ -398,7 +398,8 @@ export class Allocator<Entry extends AllocatorServiceEntry> {
       this.#pending.onFreed(this.table.setUnmanagedAddresses(key, []))
       this.table.externallyWritten.set(key, [])
     } else {
-      // A Service whose status another controller writes may stay frozen for ever, so nothing is kept for it.
+      // Release the new allocation, except the address that keeps the IPv6 suffix. If another controller writes the
+      // status, the Service may stay frozen for ever, so that address is released too.
       const request = parseAllocationRequest(service, this.table)
       const isOverwritten = this.table.externallyWritten.get(key).length > 0
       const allocated = parseReservationIps({ addresses: allocation?.ips ?? [] })

@@ -132,7 +132,9 @@ export function findLastRoutes(
   search: SuccessorSearch,
 ): (LastRoutes & Readonly<{ successor: string }>) | null {
   const { clusterState, node } = search
+  // Maps each route that stays to the form in which it stays, which is either the route itself or its backup.
   const kept = new Map<PeerRoute, PeerRoute>()
+  // These backups are for gateways with which this node has no session either, so they do not make it an announcer.
   const unneeded = new Set<PeerRoute>()
   let successor: string | undefined
 

@@ -12,7 +12,7 @@ import { isLinkLocal } from '../../net/prefix.ts'
 import { isEstablished } from './peer-stats.ts'
 import type { DiscoveredSession } from './unnumbered-peers.ts'
 
-/** Completes the BGPPeer's name to that of a session. The length of the list limits the number of sessions. */
+/** The sessions of a BGPPeer are named `NAME`, `NAME%2` and so on. Gateways beyond the fourth get no session. */
 const SESSION_SUFFIXES = ['', '%2', '%3', '%4']
 
 type GatewayContext = Readonly<{

@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Computes the content of the BGPSessionState objects, one per node, BGPPeer and default gateway.
- * Fields and values match frr-k8s's kind
- * of the same name; `bgpPeer`, `peerLocation`, `addressFamilies`, `message` and the timers are extensions. Performs no
- * I/O; bgp-session-state-reconciler.ts writes the objects.
+ * Computes the content of the BGPSessionState objects. A node has one for each BGPPeer, or with `dynamicAddress` one for
+ * each gateway. Fields and values match frr-k8s's kind of the same name; `bgpPeer`, `peerLocation`, `addressFamilies`,
+ * `message` and the timers are extensions. Performs no I/O; bgp-session-state-reconciler.ts writes the objects.
  */
 
 import { createHash } from 'node:crypto'
