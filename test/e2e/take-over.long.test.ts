@@ -1,12 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Tests what take-over.test.ts leaves out: the oldest MetalLB, a revert under traffic, a refused one, a second
- * take-over, and later Helm commands. OLD_VERSIONS selects the MetalLB versions.
+ * take-over, and later Helm commands. The first take-over also moves the configuration into the value `objects`, which
+ * the revert must not delete. OLD_VERSIONS selects the MetalLB versions.
  */
 import '../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
 import { afterEach, before, test } from 'node:test'
 import { runKubectl } from '../framework/apiserver/kubectl.ts'
+import { writeTempYaml } from '../framework/cluster/e2e-fixture.ts'
 import { mention } from '../framework/mention.ts'
 import {
   applyObjects,
@@ -14,6 +16,7 @@ import {
   MIGRATION_CONFIG,
   type MigrationFixture,
   revertToMetallb,
+  runAsAdmin,
   runHelm,
 } from '../framework/take-over/take-over-fixture.ts'
 import {
@@ -26,12 +29,14 @@ import {
   type PreservedState,
   printDebugInfo,
   readPreservedState,
+  upgradeWithHelm,
 } from '../framework/take-over/take-over-steps.ts'
 
 /** The upstream MetalLB versions to test. metallb-ts is installed after each of them. */
 const VERSIONS = (process.env['OLD_VERSIONS'] ?? '0.13.12 0.16.2').split(' ')
+const IS_HELM_3 = process.env['METALLB_HELM'] === '3'
 /** Helm 3 has no server-side apply, and rejects this flag. */
-const ROLLBACK_FLAGS = process.env['METALLB_HELM'] === '3' ? [] : ['--force-conflicts']
+const ROLLBACK_FLAGS = IS_HELM_3 ? [] : ['--force-conflicts']
 
 let fixture: MigrationFixture
 let initialState: PreservedState
@@ -43,9 +48,24 @@ afterEach(async (context) => {
   if ('passed' in context && !context.passed) await printDebugInfo(fixture)
 })
 
+/** Takes over from MetalLB, and lets the release adopt the pools, advertisements and peers. */
+async function upgradeWithObjects(): Promise<void> {
+  const flags = ['--take-ownership', '--values', writeTempYaml(fixture, JSON.stringify({ objects: MIGRATION_CONFIG }))]
+
+  // Helm 3 does not write to an object that it adopts, so the chart asks for one command for each.
+  for (const _ of IS_HELM_3 ? MIGRATION_CONFIG : []) {
+    const refusal = await runHelm(fixture, HELM, 'upgrade', 'metallb', CHART, ...flags).catch(String)
+    const [command] = /^kubectl .* annotate .*/m.exec(refusal) ?? assert.fail(refusal)
+    await runAsAdmin(fixture, HELM, ['sh', '-c', command])
+  }
+
+  await upgradeWithHelm(fixture, ...flags)
+  assert.match(await runHelm(fixture, HELM, 'get', 'manifest', 'metallb'), /^kind: BGPPeer$/m)
+}
+
 for (const [at, old] of VERSIONS.entries()) {
   test(`helm upgrade from MetalLB ${old} loses requests only while a path changes`, async (context) => {
-    await assertTakeOver(context, { fixture, initialState, version: old })
+    await assertTakeOver(context, { fixture, initialState, version: old }, at === 0 ? upgradeWithObjects : undefined)
   })
 
   const next = VERSIONS[at + 1]

@@ -92,8 +92,8 @@ export async function assertTakeOver(
 }
 
 /** Upgrades the release, and asserts that all its objects outlast the rollout by three of Flux's polls, 5 s apart. */
-async function upgradeWithHelm(fixture: MigrationFixture): Promise<void> {
-  await runHelm(fixture, HELM, 'upgrade', 'metallb', CHART, '--wait', '--timeout', '120s')
+export async function upgradeWithHelm(fixture: MigrationFixture, ...flags: readonly string[]): Promise<void> {
+  await runHelm(fixture, HELM, 'upgrade', 'metallb', CHART, '--wait', '--timeout', '120s', ...flags)
   await waitForSpeakerRollout(fixture)
   const [manifest] = await Promise.all([runHelm(fixture, HELM, 'get', 'manifest', 'metallb'), sleep(15_000)])
   await runKubectl(fixture, '-n', 'metallb-system', 'get', '-o', 'name', '-f', writeTempYaml(fixture, manifest))

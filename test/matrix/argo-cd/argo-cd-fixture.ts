@@ -22,13 +22,14 @@ const REFRESH_ANNOTATION = 'argocd.argoproj.io/refresh'
 /** A refresh takes much CPU time, and a sync with its rollout takes minutes on a busy machine. */
 const SYNC_POLLING = { timeoutMs: 10 * E2E_TIMEOUT_MS, intervalMs: 10_000 }
 
+type Source = Readonly<{ path: string; targetRevision: string; helm: Readonly<{ valuesObject: object }> }>
+
 /** The Application of the guide, with the repository and the registry of the test. */
-export const EXAMPLE: Manifest & { spec: { source: { path: string; targetRevision: string }; syncPolicy: object } } =
-  parse(
-    readFileSync(join(ROOT, 'examples/helm/argo-cd.yaml'), 'utf8')
-      .replace('https://git.example.org/metallb-ts.git', `file://${REPOSITORY}`)
-      .replace('registry.example.org', 'localhost'),
-  )
+export const EXAMPLE: Manifest & { spec: { source: Source; syncPolicy: object } } = parse(
+  readFileSync(join(ROOT, 'examples/helm/argo-cd.yaml'), 'utf8')
+    .replace('https://git.example.org/metallb-ts.git', `file://${REPOSITORY}`)
+    .replace('registry.example.org', 'localhost'),
+)
 
 /** Starts Argo CD, which ends with the sandbox. Its repository has our chart, and `charts` by their paths in it. */
 export async function startArgoCd(cluster: E2eCluster, charts: Readonly<Record<string, string>> = {}): Promise<void> {
