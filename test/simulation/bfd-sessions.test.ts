@@ -7,6 +7,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { encodeControlPacket } from '../../src/bfd/codec.ts'
 import type { BfdSessionConfig } from '../../src/bfd/session-manager.ts'
+import type { FastPathId } from '../../src/net/bfd-fast-path.ts'
 import {
   ADDRESS_A,
   ADDRESS_B,
@@ -231,6 +232,24 @@ test('BFD reports no path failure when the peer restarts within the detection ti
   assert.deepEqual([a.reports, restarted.reports], [['up peer', 'up peer'], ['up peer']])
   assert.equal(a.view.remoteDiscriminator, restarted.view.localDiscriminator)
   assert.deepEqual([a.view.upEvents, a.view.downEvents], [2, 1])
+})
+
+test('BFD reports no path failure when the restarted peer answers the first Down at once', async (t) => {
+  const { clock, network, a, b } = await startBfdPair()
+
+  // The native thread can count the peer's answer before the main thread has finished handling the timeout.
+  const readCounters = a.fastPath.sessionCounters.bind(a.fastPath)
+  t.mock.method(a.fastPath, 'sessionCounters', (id: FastPathId) => {
+    const counters = readCounters(id)
+    const isAnswered = a.sent.at(-1)?.packet.state === 'Down'
+    return isAnswered ? { ...counters, controlIn: counters.controlIn + 1 } : counters
+  })
+
+  killRouter({ clock, network }, b)
+  new SimBfdRouter({ clock, network }, ADDRESS_B).configure(buildBfdConfig(ADDRESS_A))
+  await clock.advance(10_000)
+
+  assert.deepEqual([a.reports, a.view.downEvents], [['up peer', 'up peer'], 1])
 })
 
 test('BFD treats an unprompted Down from the peer followed by a new session, as FRR does, as a peer restart', async () => {
