@@ -214,6 +214,8 @@ export class SharedBfdSession {
     const running = this.#running
     if (!running) return null
 
+    // The event may send a packet, and the fast path can count the peer's answer before `apply` has returned.
+    const { controlIn } = this.counters
     const before = running.session
     apply(running)
     const after = running.session
@@ -221,7 +223,7 @@ export class SharedBfdSession {
 
     this.history.sinceMs = this.#options.clock.wallMs()
     if (after.state === 'Up') return this.#recordUp()
-    return before.state === 'Up' ? this.#recordDown(before, after) : null
+    return before.state === 'Up' ? this.#recordDown(before, after, controlIn) : null
   }
 
   #recordUp(): BfdSessionTransition {
@@ -231,7 +233,7 @@ export class SharedBfdSession {
   }
 
   /** Records that the session has left Up, and determines whether the peer disabled BFD or probably restarted it. */
-  #recordDown(before: BfdStateVariables, after: BfdStateVariables): BfdSessionTransition {
+  #recordDown(before: BfdStateVariables, after: BfdStateVariables, controlIn: number): BfdSessionTransition {
     this.history.downEvents++
     const reason = describeDownReason(before, after)
     this.history.lastDown = { reason, atMs: this.history.sinceMs }
@@ -247,7 +249,6 @@ export class SharedBfdSession {
     // A second indication of a replaced session is silence after a liveness hint. The peer has shown that it is alive,
     // for example by bringing BGP up, but this session has received no packet since then. The packet that signaled Down
     // does not count.
-    const { controlIn } = this.counters
     const packetsBeforeDown = isSignaled ? controlIn - 1 : controlIn
     const isSilentSinceLivenessHint = this.#packetsAtLivenessHint === packetsBeforeDown
     const isRestart = isUnsolicitedDown || isSilentSinceLivenessHint
