@@ -55,8 +55,7 @@ export async function createBenchCluster({
 }: BenchClusterOptions = {}): Promise<BenchClusterFixture> {
   const dist = createScratchDirectory('dist')
   if (!launcher) await buildBundle(dist)
-  // There is no kube-proxy, so the API server calls the webhooks directly at the Service's endpoint.
-  const server = await startApiServer({ flags: { 'enable-aggregator-routing': 'true' } })
+  const server = await startApiServer()
   await applyManifests(server.client, [buildNamespace()])
   await applyCrds(server.client)
   for (const [name, address] of Object.entries(nodes)) await createNode(server.client, name, { address })

@@ -165,8 +165,7 @@ async function soak(server: ApiServer): Promise<readonly string[]> {
 }
 
 const users = ['controller', 'speaker'].map((name) => createServiceAccountUser(`metallb-${name}`))
-// There is no kube-proxy, so the API server calls the webhooks directly at the Service's endpoint.
-const server = await startApiServer({ users, flags: { 'enable-aggregator-routing': 'true' }, audit: false })
+const server = await startApiServer({ users, audit: false })
 try {
   if ((await soak(server)).length > 0) process.exitCode = 1
 } finally {

@@ -326,6 +326,8 @@ export function buildApiServerFlags(
     'service-account-signing-key-file': certificates.serviceAccountKeyFile,
     'disable-admission-plugins': 'ServiceAccount',
     'service-cluster-ip-range': '10.96.0.0/12,fd00:96::/108',
+    // Webhooks are called at their endpoints. Without kube-proxy, a call to a cluster IP would leave the machine.
+    'enable-aggregator-routing': 'true',
   }
 }
 

@@ -90,13 +90,11 @@ export function formatNodeUserName(name: string): string {
 
 /**
  * Unlike the API server of the integration tests, this one serves real Pods, whose service accounts get real tokens.
- * Webhooks are called at Pod IPs, because the control plane has no kube-proxy.
  */
 const API_FLAGS = {
   'authorization-mode': 'Node,RBAC',
   'disable-admission-plugins': '',
   'enable-admission-plugins': 'NodeRestriction',
-  'enable-aggregator-routing': 'true',
   'endpoint-reconciler-type': 'lease',
   'kubelet-preferred-address-types': 'InternalIP',
 }

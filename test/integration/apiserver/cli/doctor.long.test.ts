@@ -50,7 +50,7 @@ let started = 0
 
 before(async () => {
   createPodNetwork()
-  server = await startApiServer({ address: POD_BRIDGE_ADDRESS, flags: { 'enable-aggregator-routing': 'true' } })
+  server = await startApiServer({ address: POD_BRIDGE_ADDRESS })
   client = server.client
   await client.apply(buildNamespace())
   await applyCrds(client)

@@ -42,7 +42,7 @@ let fixture: MemberlistFixture
 let controller: MetallbProcess
 
 before(async () => {
-  fixture = await MemberlistFixture.create({ 'enable-aggregator-routing': 'true' })
+  fixture = await MemberlistFixture.create()
   const { server } = fixture
   await fixture.fixNodeAddresses()
   await server.client.delete(buildPool('lan'))

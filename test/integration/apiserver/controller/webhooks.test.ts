@@ -75,7 +75,7 @@ test('the manifests have one validating webhook per kind with MetalLB’s names,
 
 async function startCluster(t: TestContext): Promise<void> {
   createPodNetwork()
-  server = await startApiServer({ address: POD_BRIDGE_ADDRESS, flags: { 'enable-aggregator-routing': 'true' } })
+  server = await startApiServer({ address: POD_BRIDGE_ADDRESS })
   t.after(async () => {
     await Promise.all(pods.map((pod) => pod.stop()))
     await server.stop()

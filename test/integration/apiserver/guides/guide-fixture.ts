@@ -75,9 +75,7 @@ export class GuideClusterFixture {
       createVethPairWithoutIpv6('eth0', 'far')
       runIp('address', 'add', `${CONTROL_PLANE_ADDRESS}/24`, 'dev', 'eth0')
     }
-    // There is no kube-proxy, so the API server must call the webhooks directly at the Service's endpoint.
-    const flags = { 'enable-aggregator-routing': 'true' }
-    const server = await startApiServer({ audit: false, flags, ...(isWired && { address: CONTROL_PLANE_ADDRESS }) })
+    const server = await startApiServer({ audit: false, ...(isWired && { address: CONTROL_PLANE_ADDRESS }) })
     const cluster = new GuideClusterFixture(server)
     await cluster.kubectlOrFail('apply', '-f', INSTALLATION)
     await applyManifests(server.client, [WEBHOOK_ENDPOINT])

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Tests the Helm value `objects` with real Helm, in the version that METALLB_HELM selects, against a real API server.
- * No Pod runs, so the webhooks never answer. The sandbox keeps the calls to their cluster IP off the host's network.
+ * No Pod runs, so the webhooks never answer.
  */
 import '../../../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'

@@ -25,8 +25,7 @@ export async function startInstalledCluster(extraUsers: readonly ApiServerUser[]
   createVethPairWithoutIpv6('eth0', 'far')
   runIp('address', 'add', `${ADDRESS}/24`, 'dev', 'eth0')
   const users = [createServiceAccountUser('controller'), createServiceAccountUser('speaker'), ...extraUsers]
-  // There is no kube-proxy, so the API server must call the webhooks directly at the Service's endpoint.
-  const server = await startApiServer({ users, flags: { 'enable-aggregator-routing': 'true' } })
+  const server = await startApiServer({ users })
   await applyManifests(server.client, installedObjects)
   await applyManifests(server.client, [buildWebhookEndpointSlice(ADDRESS)])
   await createNode(server.client, NODE_NAME, { address: ADDRESS })

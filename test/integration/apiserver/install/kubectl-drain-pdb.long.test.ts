@@ -38,7 +38,6 @@ before(async () => {
     flags: {
       'disable-admission-plugins': 'ServiceAccount,TaintNodesByCondition',
       'allow-privileged': 'true',
-      'enable-aggregator-routing': 'true', // Calls to the webhooks, which have no endpoint, then fail at once.
     },
   })
   const common = [`--kubeconfig=${server.kubeconfig}`, '--leader-elect=false', '--secure-port=0']

@@ -61,7 +61,7 @@ const assigned = new Set<string>()
 const watched = new Map<string, string>()
 
 before(async () => {
-  fixture = await MemberlistFixture.create({ 'enable-aggregator-routing': 'true' })
+  fixture = await MemberlistFixture.create()
   client = fixture.server.client
   await fixture.fixNodeAddresses()
   await client.delete(buildMetallbObject('L2Advertisement', 'lan', {}))
