@@ -15,6 +15,7 @@ const CASES: Readonly<{ input: string; namespace: string; expected: string | Reg
   { input: '192.0.2.1', namespace: '', expected: 'address 192.0.2.1' },
   { input: 'svc', namespace: '', expected: /missing service name; usage: explain service NAME/ },
   { input: 'servce web', namespace: '', expected: /did you mean service\?/ },
+  { input: 'node-1', namespace: '', expected: /did you mean node\/node-1\?/ },
   { input: 'web', namespace: '', expected: /unknown kind "web"; expected one of: service, .*, as in service\/NAME$/ },
 ]
 for (const { input, namespace, expected } of CASES) {
