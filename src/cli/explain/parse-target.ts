@@ -35,11 +35,13 @@ export function parseKindAndName<Kind extends string>(
   const kind = kinds.find((candidate) => forms.has(candidate))
   if (kind !== undefined) return { kind, name: nameParts.join('/') }
 
+  // A lone word with a digit, such as `node-1`, is a name without its kind, and not a misspelled kind.
+  const isName = nameParts.length === 0 && /\d/.test(typedKind)
   const suggestion = findClosestMatch(typedKind, kinds)
   const hint =
     suggestion === undefined
       ? `expected one of: ${kinds.join(', ')}, as in ${kinds[0]}/NAME`
-      : `did you mean ${suggestion}?`
+      : `did you mean ${isName ? `${suggestion}/${typedKind}` : suggestion}?`
   throw createUsageError(`unknown kind ${quoteUserString(typedKind)}; ${hint}`)
 }
 
