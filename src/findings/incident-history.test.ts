@@ -31,7 +31,8 @@ test('parseHistory reads the frozen sample of version 1 whole', () => {
 
 test('parseHistory keeps the causes and fields that a later release has added', () => {
   const service = { name: 'a/b', effect: 'moved', zone: 'east' } as const
-  const history = buildHistory([{ ...buildIncident({ cause: 'meteor', services: [service] }), ...{ rack: 7 } }])
+  const incident = { ...buildIncident({ cause: 'meteor', services: [service] }), rack: 7 }
+  const history = buildHistory([incident])
 
   assert.deepEqual(parse(encodeHistory(history)).history, history)
 })
