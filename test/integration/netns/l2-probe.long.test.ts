@@ -5,7 +5,10 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { rankL2Candidates } from '../../../src/plan/l2-election.ts'
 import { mention } from '../../framework/mention.ts'
+import type { FailoverFixture } from '../../framework/netns/failover-fixture.ts'
 import { generateServiceAddresses } from '../../framework/netns/failover-manifests.ts'
+import { pollUntil } from '../../framework/netns/poll.ts'
+import { run } from '../../framework/netns/run-command.ts'
 import { createSecretDirectory } from './failover-setup.ts'
 import { addHostAddresses, createL2ProbeFixture, LOG_TIMEOUT_MS, listProbeWarnings } from './l2-probe-fixture.ts'
 import { SERF_COMPATIBLE_LAUNCHER, SerfMemberProcess } from './serf-member.ts'
@@ -24,15 +27,39 @@ test("with different gossip keys, ARP/NDP probes attribute a conflict to the oth
   assert.deepEqual(others, [])
 })
 
-test('with the gossip port blocked between two speakers, the ARP/NDP probe report names the port to open', async () => {
+/** Starts two speakers, and then blocks the ports of their memberlist and their BFD session. */
+async function startSeparatedSpeakers(): Promise<FailoverFixture> {
   const fixture = await createL2ProbeFixture({ nodes, addresses: ['198.18.0.1'] })
   await fixture.startAll()
+
   const rule = 'meta l4proto { tcp, udp } th dport { 7946, 7947 } drop'
   const firewall = `table inet cut { chain in { type filter hook input priority 0; ${rule}; }; }`
   for (const node of nodes) await fixture.host(node).run(['nft', '-f', '-'], firewall)
+  return fixture
+}
 
-  const report = mention('speaker on node-1', 'separate memberlist', 'open port 7946', 'duplicateResponder')
+test('with the gossip port and the roll call blocked between two speakers, the ARP/NDP probe report names the port to open', async (t) => {
+  // A node's own firewall does not stop the roll call, so the switch must drop it.
+  const filter = 'table bridge cut { chain forward { type filter hook forward priority 0; udp dport 7948 drop; }; }'
+  await run(['nft', '-f', '-'], filter)
+  t.after(() => run(['nft', 'delete table bridge cut']))
+
+  const fixture = await startSeparatedSpeakers()
+
+  const report = mention('Both', 'speaker on node-1', 'separate memberlist', 'open port 7946', 'duplicateResponder')
   await fixture.speaker('node-2').waitForLog(report, LOG_TIMEOUT_MS)
+})
+
+test('a speaker that has yielded an address in the roll call does not report that it answers too', async () => {
+  const fixture = await startSeparatedSpeakers()
+
+  const listWarnings = () => nodes.flatMap((node) => listProbeWarnings(fixture, node))
+  const warning = await pollUntil(
+    () => listWarnings().find((line) => line.startsWith('duplicateResponder')),
+    () => `no speaker names the node that answers: ${listWarnings().join('\n')}`,
+    LOG_TIMEOUT_MS,
+  )
+  assert.match(warning, mention('198.18.0.1', 'in place of'))
 })
 
 test('ARP/NDP probes report a MetalLB speaker that disagrees on ownership, and only note an unknown host beside it', async () => {

@@ -40,6 +40,11 @@ for (const { name, replies, expected } of [
     replies: { node: 'a', nodes: [], hasLocalKernelReply: true },
     expected: /^"unverified"$/,
   },
+  {
+    name: 'the probing owner has yielded in a roll call',
+    replies: { node: 'a', hasYielded: true },
+    expected: /duplicateResponder.*Node c answers for the address in place of a\./,
+  },
   { name: 'the probing owner lacks', replies: { node: 'a' }, expected: /duplicateResponder/ },
   { name: 'another node probes', replies: { hasLocalKernelReply: true }, expected: /duplicateResponder/ },
 ]) {
