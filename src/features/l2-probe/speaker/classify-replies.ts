@@ -33,6 +33,8 @@ export type ProbeReplies = ProbeResponders &
     interfaces: 'all' | readonly string[]
     /** Whether the owner does not reply for its Node's address either, although another host on the link replies. */
     isOwnerSilent?: boolean
+    /** Whether `node` has left the address to another speaker in the roll call. */
+    hasYielded?: boolean
   }>
 
 /** The memberlist port and the state of the other speakers, as seen by the probing node. */
@@ -73,7 +75,8 @@ export function classifyProbeReplies(replies: ProbeReplies, memberlist: ProberMe
   // A speaker that is starting or leaving may briefly answer for an address that it does not own.
   const duplicate = otherReplyingNodes.find((name) => memberlist.getSpeakerState(name) !== 'changing')
   if (duplicate !== undefined) {
-    const who = hasOwnerReplied
+    const doesOwnerAnswer = isSelfProbe ? !replies.hasYielded : hasOwnerReplied
+    const who = doesOwnerAnswer
       ? `Both ${owner} and ${duplicate} answer for the address.`
       : `Node ${duplicate} answers for the address in place of ${owner}.`
     return { code: 'duplicateResponder', message: `${who} ${explainDuplicateResponder(duplicate, memberlist)}` }

@@ -47,6 +47,8 @@ export type L2ProberOptions = Readonly<{
   doesKernelReply(ip: string, link: Link): boolean
   /** Returns whether this node has the address on an interface other than that of a service proxy. */
   isHostAddress(ip: string): boolean
+  /** Returns whether this node has left the address to another speaker in the roll call. */
+  hasYielded(ip: string): boolean
   /** Returns the addresses of a few hosts on the link other than the target's owner, the likeliest to reply first. */
   listOtherHosts(target: L2ProbeTarget, link: Link): readonly string[]
   clock: Clock
@@ -306,7 +308,7 @@ export class L2Prober {
     const isHostAddress = hasLocalKernelReply && this.#options.isHostAddress(ip)
     const context = { node, link: link.name, owner, hasLocalKernelReply, isHostAddress, interfaces: address.interfaces }
     const classify = (replies: ProbeResponders & Pick<ProbeReplies, 'isOwnerSilent'>) =>
-      classifyProbeReplies({ ...replies, ...context }, memberlist)
+      classifyProbeReplies({ ...replies, ...context, hasYielded: this.#options.hasYielded(ip) }, memberlist)
 
     // An owner is silent if it does not even reply for its Node's address. This is the failure that would be reported
     // if nobody replied and the owner were silent.
