@@ -9,6 +9,7 @@ import { join } from 'node:path'
 import { after, before, test } from 'node:test'
 import { parse, parseAllDocuments } from 'yaml'
 import { asRecord, getNestedField } from '../../../../src/lib/unstructured.ts'
+import { VERSION } from '../../../../src/lib/version.ts'
 import { CHART_DIRECTORY, ensureHelmBinary, renderChart, runHelm } from '../../../../tools/generate/render-chart.ts'
 import type { Manifest } from '../../../framework/apiserver/api-client.ts'
 import { type ApiServer, startApiServer } from '../../../framework/apiserver/api-server.ts'
@@ -64,7 +65,7 @@ for (const { name, values, parent, noticed = [] } of VALUES_CASES) {
     const text = parent ? renderParentChart(JSON.stringify({ metallb: values })) : renderChart(JSON.stringify(values))
     const notices = [...text.matchAll(/^# (\S+) (?:has no effect|works)\b/gim)].map(([, key = '']) => key)
     assert.deepEqual(notices.toSorted(), noticed)
-    const images = new Set(text.match(/(?<=^ +image: )[^:]+(?=:v0\.1\.)/gm))
+    const images = new Set(text.match(new RegExp(`(?<=^ +image: )[^:]+(?=:v${RegExp.escape(VERSION)})`, 'gm')))
     assert.deepEqual(images, new Set(['localhost/metallb-ts/controller', 'localhost/metallb-ts/speaker']))
     // Skip the CRDs. No value changes them, and the next test installs them.
     const documents = text.split(/^---$/m).filter((one) => !/^kind: CustomResourceDefinition$/m.test(one))
