@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Carries the frames of the roll call between simulated speakers. Links with the same name are on one switch. */
+/** Carries the frames of the roll call between simulated speakers. */
 import type { Clock } from '../../../src/lib/clock.ts'
 import type { Link, LinkMonitor } from '../../../src/net/links.ts'
 import type { OpenRollCallSocket, RollCallDatagram } from '../../../src/net/roll-call-socket.ts'
@@ -14,6 +14,8 @@ const DELAY_MS = 0.5
 export class SimRollCallNetwork {
   /** Decides whether a frame reaches the speaker with the memberlist address `to`, if that has a carrier. */
   passes: (frame: SimRollCallFrame, to: string) => boolean
+  /** Returns the switch to which the links with this name are connected. By default, each name has its own. */
+  findSwitch: (link: string) => string = (link) => link
   /** Packet tap that sees each frame that a speaker sends. */
   onSend: (frame: SimRollCallFrame) => void = () => {}
   readonly #stations = new Map<string, Station>()
@@ -46,12 +48,13 @@ export class SimRollCallNetwork {
   /** Delivers a frame, as when a host replays it. */
   inject(frame: SimRollCallFrame): void {
     const { from, link, payload } = frame
+    const switchName = this.findSwitch(link.name)
 
     for (const [to, { links, clock, receive }] of this.#stations) {
-      const index = links.list().find(({ name, carrier }) => name === link.name && carrier)?.index
-      if (to === from || index === undefined || !this.passes(frame, to)) continue
+      const cards = links.list().filter(({ name, carrier }) => carrier && this.findSwitch(name) === switchName)
+      if (to === from || cards.length === 0 || !this.passes(frame, to)) continue
 
-      clock.after(DELAY_MS, () => receive({ payload, index, mac: link.mac ?? '' }))
+      for (const { index } of cards) clock.after(DELAY_MS, () => receive({ payload, index, mac: link.mac ?? '' }))
     }
   }
 }
