@@ -53,11 +53,16 @@ export class CallerTable {
   }
 
   /** Records a frame. Returns whether it says anything that the caller's previous frames have not. */
-  record(message: RollCallMessage, { link, mac, nowMs }: Arrival): boolean {
-    const { sender, instance, sentMs, weight, askMs } = message
+  record(message: RollCallMessage, arrival: Arrival): boolean {
+    const { sender, instance, sentMs, weight } = message
+    const { link, nowMs } = arrival
     const key = `${link} ${instance}`
     const before = this.#callers.get(key)
     if (before && sentMs < before.sentMs) return false
+
+    // A caller with two cards on this link sends each round on both, but asks only on the one that serves the clients.
+    const isFromSpareCard = before?.sentMs === sentMs && before.askMs > 0 && message.askMs === 0
+    const { askMs, mac } = isFromSpareCard ? before : { askMs: message.askMs, mac: arrival.mac }
 
     // The echoes for other speakers yield times far outside the life of this process.
     const readTimeMs = (echo: number) => (echo % CONTACT_BIT) - this.#instance
