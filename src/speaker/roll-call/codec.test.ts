@@ -64,6 +64,18 @@ for (const { name, format, frameCount } of [
   })
 }
 
+for (const { family, format } of [
+  { family: 'IPv4', format: (at: number) => `10.0.${at >> 8}.${at & 255}` },
+  { family: 'IPv6', format: (at: number) => `2001:db8::${formatGroup(at)}` },
+]) {
+  test(`encodeRollCall needs one frame for the share of one of 100 nodes in 5,000 ${family} addresses`, () => {
+    const addresses = Array.from({ length: 50 }, (_, at) => format(100 * at))
+    const echoes = Array.from({ length: 99 }, (_, at) => at)
+
+    assert.equal(encodeRollCall({ ...MESSAGE, echoes, addresses }).length, 1)
+  })
+}
+
 test('encodeRollCall spreads the echoes of a large cluster over several frames, before any address', () => {
   const echoes = Array.from({ length: 300 }, (_, at) => at)
 

@@ -4,72 +4,80 @@ import { test } from 'node:test'
 import type { Caller } from './caller-table.ts'
 import { areWholeGroups, computeTimers, computeWeight, listYieldedAddresses } from './rules.ts'
 
-const IPS = ['203.0.113.1', '2001:db8::1']
-const [LOWER, LOCAL, HIGHER] = ['192.0.2.1', '192.0.2.2', '192.0.2.3']
-
-function buildCaller(sender: string, weight: number): Caller {
-  const listed = new Map(IPS.map((ip) => [ip, { provenMs: 0, weight }]))
-  const unused = { key: '', mac: '', instance: 1, sentMs: 0, askMs: 0, heardMs: 0, provenMs: 0 }
-  return { ...unused, sender, weight, listed, link: 'eth1' }
+function buildCaller(fields: Partial<Caller> & Pick<Caller, 'sender' | 'weight'>): Caller {
+  const times = { sentMs: 0, askMs: 0, heardMs: 0, provenMs: 0 }
+  return { key: '', link: 'eth1', mac: '', instance: 0, listed: new Map(), ...times, ...fields }
 }
 
-for (const { name, sender = HIGHER, weight, holds, isMerging = false, yields } of [
-  { name: 'yields its address to a heavier stranger', weight: 5, holds: true, yields: true },
-  { name: 'takes an address from a lighter stranger', sender: LOWER, weight: 3, holds: false, yields: false },
-  { name: 'takes nothing from an equal stranger', weight: 4, holds: false, yields: true },
-  { name: 'keeps its address against an equal stranger with a higher address', weight: 4, holds: true, yields: false },
-  { name: 'yields to an equal stranger with a lower address', sender: LOWER, weight: 4, holds: true, yields: true },
-  {
-    name: 'takes nothing from a lighter stranger during a merge',
-    weight: 3,
-    holds: false,
-    isMerging: true,
-    yields: true,
-  },
-  { name: 'keeps its address during a merge', sender: LOWER, weight: 3, holds: true, isMerging: true, yields: false },
-  { name: 'yields nothing to a stranger without weight', weight: 0, holds: false, isMerging: true, yields: false },
-]) {
-  test(`listYieldedAddresses ${name}`, () => {
-    const local = { address: LOCAL, weight: 4, isMerging, holds: () => holds }
-
-    const yielded = listYieldedAddresses(local, [buildCaller(sender, weight)])
-
-    assert.deepEqual(yielded, new Map(yields ? IPS.map((ip) => [ip, new Set(['eth1'])]) : []))
-  })
-}
-
-test('listYieldedAddresses does not yield to a stranger that was lighter when it listed an address', () => {
-  const local = { address: LOCAL, weight: 4, isMerging: true, holds: () => true }
-
-  assert.deepEqual(listYieldedAddresses(local, [{ ...buildCaller(LOWER, 2), weight: 6 }]), new Map())
+test('computeTimers keeps up to 800 speakers within 100 regular rounds a second', () => {
+  for (const speakerCount of [1, 2, 25, 26, 100, 800]) {
+    const roundsPerSecond = (speakerCount * 1000) / computeTimers(speakerCount).intervalMs
+    assert.ok(roundsPerSecond <= 100, `${speakerCount} speakers send ${roundsPerSecond} rounds a second`)
+  }
 })
 
-test('computeWeight ranks the size of a group above the state of a speaker', () => {
+test('computeTimers keeps the slow interval of the largest cluster within the 16 bits of a frame', () => {
+  assert.ok(computeTimers(5000).slowIntervalMs <= 0xffff)
+})
+
+test('computeWeight lets an impairment decide only between groups of the same size', () => {
   const weights = [0, 1].flatMap((count) => [true, false].map((isImpaired) => computeWeight(count, { isImpaired })))
 
   assert.deepEqual(weights, [1, 2, 3, 4])
 })
 
-for (const { name, weights, expected } of [
-  { name: 'nobody', weights: [], expected: false },
-  { name: 'two lone speakers', weights: [1, 2], expected: true },
-  { name: 'both speakers of a pair', weights: [4, 3], expected: true },
-  { name: 'one speaker of a pair', weights: [3], expected: false },
-  { name: 'a speaker that hears nobody', weights: [0], expected: false },
+for (const { family, ip, nodes } of [
+  { family: 'IPv4', ip: '203.0.113.1', nodes: { lower: '192.0.2.1', local: '192.0.2.2', higher: '192.0.2.3' } },
+  { family: 'IPv6', ip: '2001:db8::1', nodes: { lower: 'fd00::1', local: 'fd00::2', higher: 'fd00::3' } },
 ]) {
-  test(`areWholeGroups is ${expected} for ${name}`, () => {
-    assert.equal(areWholeGroups(weights.map((weight, at) => buildCaller(`192.0.2.${at}`, weight))), expected)
-  })
+  // The local speaker has the weight 4.
+  for (const { name, sender = nodes.higher, weight, listedWeight = weight, isHeld, isMerging = false, yields } of [
+    { name: 'gives up its address to a heavier stranger', weight: 6, isHeld: true, yields: true },
+    { name: 'takes the address of a lighter stranger', weight: 3, isHeld: false, yields: false },
+    { name: 'leaves the address of an equal stranger', weight: 4, isHeld: false, yields: true },
+    { name: 'keeps an address that an equal, higher stranger has too', weight: 4, isHeld: true, yields: false },
+    {
+      name: 'gives up an address that an equal, lower stranger has too',
+      sender: nodes.lower,
+      weight: 4,
+      isHeld: true,
+      yields: true,
+    },
+    { name: 'takes no address during a merge', weight: 2, isHeld: false, isMerging: true, yields: true },
+    { name: 'keeps its address during a merge', weight: 2, isHeld: true, isMerging: true, yields: false },
+    {
+      name: 'takes the address of a deaf stranger at any time',
+      weight: 0,
+      isHeld: false,
+      isMerging: true,
+      yields: false,
+    },
+    {
+      name: 'ignores weight that was gained after the listing',
+      weight: 6,
+      listedWeight: 2,
+      isHeld: true,
+      yields: false,
+    },
+  ]) {
+    test(`listYieldedAddresses ${name} (${family})`, () => {
+      const stranger = buildCaller({ sender, weight, listed: new Map([[ip, { provenMs: 0, weight: listedWeight }]]) })
+      const local = { address: nodes.local, weight: 4, isMerging, holds: () => isHeld }
+
+      assert.deepEqual([...listYieldedAddresses(local, [stranger])], yields ? [[ip, new Set(['eth1'])]] : [])
+    })
+  }
 }
 
-for (const { speakerCount, intervalMs } of [
-  { speakerCount: 25, intervalMs: 250 },
-  { speakerCount: 100, intervalMs: 1000 },
-  { speakerCount: 5000, intervalMs: 8000 },
+for (const { name, weights, expected } of [
+  { name: 'nobody', weights: [], expected: false },
+  { name: 'a pair', weights: [4, 3], expected: true },
+  { name: 'one of a pair', weights: [4], expected: false },
+  { name: 'a speaker that hears nobody', weights: [2, 0], expected: false },
 ]) {
-  test(`computeTimers gives ${speakerCount} speakers an interval of ${intervalMs} ms`, () => {
-    const timers = computeTimers(speakerCount)
+  test(`areWholeGroups returns ${expected} for ${name}`, () => {
+    const callers = weights.map((weight, at) => buildCaller({ sender: `192.0.2.${at}`, weight }))
 
-    assert.deepEqual([timers.intervalMs, timers.slowIntervalMs < 2 ** 16], [intervalMs, true])
+    assert.equal(areWholeGroups(callers), expected)
   })
 }

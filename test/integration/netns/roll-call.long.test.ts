@@ -21,6 +21,13 @@ const TIMEOUT_MS = 30_000
 /** The five rounds of an announcement take less time than this. */
 const ANNOUNCEMENT_MS = 7000
 const TCPDUMP = ['tcpdump', '-Z', 'root', '-lnv', '--immediate-mode', '-i', 'eth0']
+/** A Node program that broadcasts each of the speakers' frames again, twice a second and for good. */
+const REPLAYER = `
+  const { createSocket } = process.getBuiltinModule('node:dgram')
+  const sender = createSocket('udp4').bind(0, '198.18.0.200', () => sender.setBroadcast(true))
+  createSocket('udp4').bind(7948).on('message', (frame, { address }) => {
+    if (address === '0.0.0.0') setInterval(() => sender.send(frame, 7948, '255.255.255.255'), 500)
+  })`
 
 const getLanMac = (node: string) => `02:00:00:00:01:0${node.at(-1)}`
 
@@ -66,8 +73,14 @@ async function assertSoleResponder(node: string): Promise<void> {
 }
 
 /** Returns the MAC addresses in the client's neighbor cache. */
-async function readCache(): Promise<string[]> {
-  return findMacs(await runOnClient(IPS.map((ip) => `ip neigh show ${ip}`).join('; ')))
+async function readCache(ips: readonly string[] = IPS): Promise<string[]> {
+  return findMacs(await runOnClient(ips.map((ip) => `ip neigh show ${ip}`).join('; ')))
+}
+
+/** Enters the owner into that cache. Only announcements update the entries, because the client sends no traffic. */
+async function primeCache(): Promise<void> {
+  const entries = IPS.map((ip) => `neigh replace ${ip} lladdr ${getLanMac(OWNER)} dev eth0 nud stale`)
+  await runIpBatch('client', entries)
 }
 
 /** Makes the cluster's switch drop a node's frames, or pass them again. The node keeps its carrier. */
@@ -81,9 +94,7 @@ test('speakers that have lost each other settle on the link to the clients who a
   await fixture.startAll({ secret: createSecretDirectory('a key'), flags: [FAST_DETECTOR_FLAG] })
   await sleep(ANNOUNCEMENT_MS)
 
-  // Announcements update these entries, and nothing else does, because the client sends no traffic.
-  const entries = IPS.map((ip) => `neigh replace ${ip} lladdr ${getLanMac(OWNER)} dev eth0 nud stale`)
-  await runIpBatch('client', entries)
+  await primeCache()
   const capture = fixture.startProcess('client', 'frames', [...TCPDUMP, 'udp port 7948'])
   await capture.waitForLog('listening on')
 
@@ -127,12 +138,17 @@ test('speakers that have lost each other settle on the link to the clients who a
     assert.deepEqual(await readCache(), [getLanMac(OWNER)])
   })
 
-  await t.test('the other half takes the addresses of a speaker that stops', async () => {
-    fixture.speaker(OWNER).signal('SIGSTOP')
+  await t.test(
+    'the other half takes the addresses of a speaker that stops, although its frames are replayed',
+    async () => {
+      fixture.startProcess('client', 'replayer', [process.execPath, '--eval', REPLAYER])
+      await capture.waitForLog(/198\.18\.0\.200\.\d+ > 255\.255\.255\.255\.7948/)
+      fixture.speaker(OWNER).signal('SIGSTOP')
 
-    await eventually(() => assertSoleResponder(SECOND), TIMEOUT_MS)
-    assert.deepEqual(await readCache(), [getLanMac(SECOND)])
-  })
+      await eventually(() => assertSoleResponder(SECOND), TIMEOUT_MS)
+      assert.deepEqual(await readCache(), [getLanMac(SECOND)])
+    },
+  )
 })
 
 test('the larger group takes the addresses of an owner whose cluster port is blocked, and gives them back', async (t) => {
@@ -149,4 +165,28 @@ test('the larger group takes the addresses of an owner whose cluster port is blo
 
   await setBlocked(OWNER, false)
   await eventually(() => assertSoleResponder(OWNER), TIMEOUT_MS)
+})
+
+test("one node answers each request after the cluster's switch has failed and all speakers have restarted", async (t) => {
+  const fixture = await buildFixture()
+  t.after(() => fixture.tearDown())
+  const options = { secret: createSecretDirectory('a key'), flags: [FAST_DETECTOR_FLAG] }
+  await fixture.startAll(options)
+  await eventually(() => assertSoleResponder(OWNER), TIMEOUT_MS)
+  await primeCache()
+
+  for (const node of fixture.nodes) await fixture.setLinkState(node, 'down')
+  for (const node of fixture.nodes) {
+    await fixture.speaker(node).waitForLog('"event":"carrierLost"')
+    fixture.speaker(node).signal('SIGKILL')
+    await fixture.speaker(node).waitForExit()
+  }
+  await fixture.startAll(options)
+  await sleep(ANNOUNCEMENT_MS)
+
+  // Passive nodes would all ignore the first request, and all answer the second.
+  for (let request = 0; request < 2; request++) {
+    const responders = await listResponders()
+    assert.deepEqual(responders, await Promise.all(IPS.map((ip) => readCache([ip]))))
+  }
 })
