@@ -71,8 +71,8 @@ export class RollCall {
   #extraRounds: TokenBucket | undefined
   #isExtraRoundDue = false
   #isQuestionDue = false
-  /** Set while answers are awaited. This node holds only these addresses meanwhile, and none that it gains. */
-  #heldBeforeWait: ReadonlySet<string> | null = null
+  /** Set while the other speakers' answers are awaited. An address that this node gains meanwhile is not its own yet. */
+  #ownedBeforeWait: ReadonlySet<string> | null = null
   #roundTimer: Timer | undefined
   #waitTimer: Timer | undefined
   #isClosed = false
@@ -186,7 +186,7 @@ export class RollCall {
       address: config.bind.address,
       weight: view.weight,
       isMerging: nowMs - this.#gainedContactMs < MERGE_MS,
-      holds: (ip, link) => this.#holds(ip, link),
+      answersFor: (ip, link) => this.#answersFor(ip, link),
     }
     responder.setYielded(listYieldedAddresses(local, strangers))
     this.#listeners.emit({ view, strangers })
@@ -202,7 +202,7 @@ export class RollCall {
 
     // After a pause of this process, the callers would seem to have fallen silent.
     const wasPaused = askedBefore.size > 0 && nowMs - this.#lastRoundMs > 2 * this.#selectAskMs(this.#judgedMs)
-    if (!wasPaused && !this.#heldBeforeWait) this.#judgedMs = nowMs
+    if (!wasPaused && !this.#ownedBeforeWait) this.#judgedMs = nowMs
 
     this.#view = this.#contacts.update(heardBefore)
     const { contacts, strangers, isInDoubt, weight } = this.#view
@@ -218,6 +218,7 @@ export class RollCall {
     if (hasMetStranger || hasNewStranger || hasNewLink || wasPaused) this.#holdForQuestion()
   }
 
+  /** Announces again if a stranger begins to hear this node, and asks again if a stranger's weight has changed. */
   #followWeights(strangers: readonly Caller[]): void {
     const before = this.#weights
     const hearing = strangers.filter(({ weight }) => weight > 0)
@@ -233,16 +234,18 @@ export class RollCall {
     if (hasChanged) this.#holdForQuestion()
   }
 
+  /** Holds the announcements, and makes the next round an urgent question. `#awaitAnswers` ends the hold. */
   #holdForQuestion(): void {
     const { responder, clock } = this.#options
     const { answers } = responder
 
     this.#changedMs = clock.monotonicMs()
     this.#isQuestionDue = true
-    this.#heldBeforeWait ??= new Set(answers.listAddresses().filter((ip) => !answers.isYielded(ip)))
+    this.#ownedBeforeWait ??= new Set(answers.listAddresses().filter((ip) => !answers.isYielded(ip)))
     responder.setHold('rollCall', true)
   }
 
+  /** Sends a round if the shortest interval that anybody asks for has passed, or if an extra one is due and allowed. */
   #sendRoundIfDue(nowMs: number): void {
     const { clock } = this.#options
     const callers = this.#callers.list()
@@ -270,9 +273,9 @@ export class RollCall {
     this.#waitTimer?.cancel()
 
     const finish = () => {
-      if (!this.#isQuestionDue) this.#heldBeforeWait = null
+      if (!this.#isQuestionDue) this.#ownedBeforeWait = null
       this.#update()
-      responder.setHold('rollCall', this.#heldBeforeWait !== null)
+      responder.setHold('rollCall', this.#ownedBeforeWait !== null)
     }
 
     this.#waitTimer = clock.after(HALF_WAIT_MS, () => {
@@ -314,19 +317,21 @@ export class RollCall {
       // A node that receives nothing on a link serves no client there, so nobody may yield to it.
       const hearsOthers = callers.some(({ heardMs }) => heardMs >= this.#judgedMs - this.#timers.listingMs)
       const claimed = hearsOthers ? [...responder.answers.listAddresses()] : []
-      const addresses = claimed.filter((ip) => this.#holds(ip, link.name))
+      const addresses = claimed.filter((ip) => this.#answersFor(ip, link.name))
       this.#channel.send({ ...common, weight: hearsOthers ? this.#view.weight : 0, askMs, echoes, addresses }, link)
     }
   }
 
-  #holds(ip: string, link: string): boolean {
+  /** Returns whether this node may list an address on a link, and may defend it against an equal stranger. */
+  #answersFor(ip: string, link: string): boolean {
     const { responder } = this.#options
-    if (responder.isPassive || responder.isSuspended || this.#heldBeforeWait?.has(ip) === false) return false
+    if (responder.isPassive || responder.isSuspended || this.#ownedBeforeWait?.has(ip) === false) return false
 
     // The table of answers still has an address that was released in this tick.
     return responder.answers.isAnswered(ip, link) && responder.has(ip)
   }
 
+  /** Returns the interval at which this speaker asks. */
   #selectAskMs(nowMs: number): number {
     const isFast = nowMs - this.#changedMs < SLOW_DOWN_AFTER_MS || this.#listHeardStrangers().length > 0
     return isFast ? this.#timers.intervalMs : this.#timers.slowIntervalMs

@@ -31,24 +31,24 @@ for (const { family, ip, nodes } of [
   { family: 'IPv6', ip: '2001:db8::1', nodes: { lower: 'fd00::1', local: 'fd00::2', higher: 'fd00::3' } },
 ]) {
   // The local speaker has the weight 4.
-  for (const { name, sender = nodes.higher, weight, listedWeight = weight, isHeld, isMerging = false, yields } of [
-    { name: 'gives up its address to a heavier stranger', weight: 6, isHeld: true, yields: true },
-    { name: 'takes the address of a lighter stranger', weight: 3, isHeld: false, yields: false },
-    { name: 'leaves the address of an equal stranger', weight: 4, isHeld: false, yields: true },
-    { name: 'keeps an address that an equal, higher stranger has too', weight: 4, isHeld: true, yields: false },
+  for (const { name, sender = nodes.higher, weight, listedWeight = weight, answers, isMerging = false, yields } of [
+    { name: 'gives up its address to a heavier stranger', weight: 6, answers: true, yields: true },
+    { name: 'takes the address of a lighter stranger', weight: 3, answers: false, yields: false },
+    { name: 'leaves the address of an equal stranger', weight: 4, answers: false, yields: true },
+    { name: 'keeps an address that an equal, higher stranger has too', weight: 4, answers: true, yields: false },
     {
       name: 'gives up an address that an equal, lower stranger has too',
       sender: nodes.lower,
       weight: 4,
-      isHeld: true,
+      answers: true,
       yields: true,
     },
-    { name: 'takes no address during a merge', weight: 2, isHeld: false, isMerging: true, yields: true },
-    { name: 'keeps its address during a merge', weight: 2, isHeld: true, isMerging: true, yields: false },
+    { name: 'takes no address during a merge', weight: 2, answers: false, isMerging: true, yields: true },
+    { name: 'keeps its address during a merge', weight: 2, answers: true, isMerging: true, yields: false },
     {
       name: 'takes the address of a deaf stranger at any time',
       weight: 0,
-      isHeld: false,
+      answers: false,
       isMerging: true,
       yields: false,
     },
@@ -56,13 +56,13 @@ for (const { family, ip, nodes } of [
       name: 'ignores weight that was gained after the listing',
       weight: 6,
       listedWeight: 2,
-      isHeld: true,
+      answers: true,
       yields: false,
     },
   ]) {
     test(`listYieldedAddresses ${name} (${family})`, () => {
       const stranger = buildCaller({ sender, weight, listed: new Map([[ip, { provenMs: 0, weight: listedWeight }]]) })
-      const local = { address: nodes.local, weight: 4, isMerging, holds: () => isHeld }
+      const local = { address: nodes.local, weight: 4, isMerging, answersFor: () => answers }
 
       assert.deepEqual([...listYieldedAddresses(local, [stranger])], yields ? [[ip, new Set(['eth1'])]] : [])
     })

@@ -34,8 +34,8 @@ export type LocalSpeaker = Readonly<{
   weight: number
   /** Whether it has just gained a contact. The two sides of a healing partition overlap, so weights mean little. */
   isMerging: boolean
-  /** Returns whether this node already has an address on the link with this name. */
-  holds(ip: string, link: string): boolean
+  /** Returns whether this node already answers for an address on the link with this name. */
+  answersFor(ip: string, link: string): boolean
 }>
 
 /**
@@ -54,7 +54,7 @@ export function listYieldedAddresses(local: LocalSpeaker, strangers: readonly Ca
       if (mayTake) continue
 
       const mayKeep = local.weight > weight || (local.weight === weight && local.address < stranger.sender)
-      if (mayKeep && local.holds(ip, stranger.link)) continue
+      if (mayKeep && local.answersFor(ip, stranger.link)) continue
 
       yielded.getOrInsertComputed(ip, () => new Set()).add(stranger.link)
     }
