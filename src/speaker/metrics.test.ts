@@ -71,6 +71,16 @@ test('registerSpeakerMetrics exports the announced addresses and the ARP/NDP cou
   assert.match(await metrics.render(), /^metallb_layer2_dropped_total\{protocol="ndp",reason="hopLimit"\} 3$/m)
 })
 
+test('metallb_speaker_announced omits an address that the node has yielded on Layer 2', async () => {
+  const metrics = new MetricRegistry()
+  registerSpeakerMetrics(metrics, VIEW, { isYielded: (ip) => ip === '192.0.2.1' })
+
+  assert.deepEqual((await metrics.render()).match(/^metallb_speaker_announced.*/gm), [
+    'metallb_speaker_announced{service="default/web",protocol="layer2",node="iris1",ip="2001:db8::1"} 1',
+    'metallb_speaker_announced{service="default/web",protocol="bgp",node="iris1",ip="192.0.2.1"} 1',
+  ])
+})
+
 test('the memberlist metrics count live and missing speakers, and report a BFD-only member as missing', async () => {
   const member = { address: '192.0.2.1', port: 7946, meta: new Uint8Array(), incarnation: 1, sinceMs: 0 }
   const states = { iris1: 'alive', iris2: 'suspect', iris3: 'dead', iris4: 'left' } as const
