@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Defines the speaker's Prometheus metrics, under MetalLB's names: announced addresses and ARP/NDP activity. */
 
+import type { AnswerTable } from '../l2/answer-table.ts'
 import type { MetricRegistry } from '../lib/metric-registry.ts'
 import type { MetricSample } from '../lib/metric-types.ts'
 import { ANNOUNCE_PROTOCOLS } from './announce-decision-log.ts'
@@ -8,8 +9,11 @@ import { isLiveMember } from './membership/join-loop.ts'
 import type { SpeakerList } from './membership/speaker-list.ts'
 import type { SpeakerStateView } from './read-only-state-view.ts'
 
+/** Says which Layer 2 addresses this node leaves to the other side of a partition. */
+type YieldSource = Pick<AnswerTable, 'isYielded'>
+
 /** Registers the speaker's announcement and Layer 2 metrics. All values are read at scrape time. */
-export function registerSpeakerMetrics(metrics: MetricRegistry, view: SpeakerStateView): void {
+export function registerSpeakerMetrics(metrics: MetricRegistry, view: SpeakerStateView, answers?: YieldSource): void {
   metrics
     .gauge('metallb_speaker_announced', 'Addresses that this node announces, by Service and protocol. Always 1.', [
       'service',
@@ -17,7 +21,7 @@ export function registerSpeakerMetrics(metrics: MetricRegistry, view: SpeakerSta
       'node',
       'ip',
     ])
-    .setCollector(() => listAnnouncedSamples(view))
+    .setCollector(() => listAnnouncedSamples(view, answers))
 
   metrics
     .gauge('metallb_speaker_info', 'Node on which this speaker runs. Always 1.', ['node'])
@@ -62,13 +66,14 @@ export function registerNftablesAgentMetrics(metrics: MetricRegistry, getError: 
     .setCollector(() => [[{}, getError() === null ? 1 : 0]])
 }
 
-function* listAnnouncedSamples({
-  node,
-  decisions,
-}: SpeakerStateView): Generator<MetricSample<'service' | 'protocol' | 'node' | 'ip'>> {
+function* listAnnouncedSamples(
+  { node, decisions }: SpeakerStateView,
+  answers?: YieldSource,
+): Generator<MetricSample<'service' | 'protocol' | 'node' | 'ip'>> {
   for (const protocol of ANNOUNCE_PROTOCOLS) {
     for (const [service, { ips }] of decisions(protocol)) {
-      for (const ip of ips) yield [{ service, protocol, node, ip }, 1]
+      const announced = protocol === 'layer2' ? ips.filter((ip) => !answers?.isYielded(ip)) : ips
+      for (const ip of announced) yield [{ service, protocol, node, ip }, 1]
     }
   }
 }
