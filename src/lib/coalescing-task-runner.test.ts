@@ -43,6 +43,39 @@ test('CoalescingTaskRunner yields to the event loop during long work', async (co
   assert.ok(iterations >= 5, `${iterations} event loop iterations`)
 })
 
+for (const { name, isUrgent, otherMs, sliceMs } of [
+  { name: 'ordinary work keeps its short slices on a busy event loop', isUrgent: false, otherMs: 9, sliceMs: 4 },
+  { name: 'urgent work keeps its short slices on an idle event loop', isUrgent: true, otherMs: 1, sliceMs: 4 },
+  { name: 'urgent work gets as much time as all other work', isUrgent: true, otherMs: 9, sliceMs: 9 },
+  { name: 'urgent work never gets more than 12 ms at once', isUrgent: true, otherMs: 100, sliceMs: 12 },
+]) {
+  test(`CoalescingTaskRunner: ${name}`, async (context) => {
+    let nowMs = 1000
+    let steps = 0
+    context.mock.method(performance, 'now', () => nowMs)
+    function* work() {
+      for (;;) {
+        nowMs++
+        steps++
+        yield
+      }
+    }
+
+    const loop = new CoalescingTaskRunner(work, { isUrgent: () => isUrgent })
+    loop.trigger()
+    const slicesMs: number[] = []
+    while (slicesMs.length < 3) {
+      await new Promise(setImmediate)
+      slicesMs.push(steps)
+      steps = 0
+      nowMs += otherMs
+    }
+    loop.close()
+
+    assert.deepEqual(slicesMs, [4, sliceMs, sliceMs])
+  })
+}
+
 test('CoalescingTaskRunner runs nothing after close', async () => {
   let runs = 0
   const loop = new CoalescingTaskRunner(function* () {
