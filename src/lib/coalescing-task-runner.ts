@@ -11,14 +11,19 @@ import { runTimeSlice } from './steps.ts'
 /** Runs a generator function in time slices whenever it is triggered, and coalesces repeated triggers. */
 export class CoalescingTaskRunner {
   readonly #work: () => Generator<void>
+  readonly #isUrgent: () => boolean
   #running: Generator<void> | null = null
+  /** When the last slice ended. */
+  #pausedMs = 0
   #triggered = false
   #scheduled = false
   #closed = false
   #idleWaiters: (() => void)[] = []
 
-  constructor(work: () => Generator<void>) {
+  /** While `isUrgent` returns true, a slice may last as long as all other work since the previous slice has. */
+  constructor(work: () => Generator<void>, { isUrgent = () => false }: Readonly<{ isUrgent?: () => boolean }> = {}) {
     this.#work = work
+    this.#isUrgent = isUrgent
   }
 
   /** Schedules a run for the next event loop iteration. */
@@ -55,12 +60,14 @@ export class CoalescingTaskRunner {
     this.#scheduled = false
     if (this.#closed) return
 
+    const wantedMs = this.#running && this.#isUrgent() ? performance.now() - this.#pausedMs : 0
     if (!this.#running) {
       this.#triggered = false
       this.#running = this.#work()
     }
 
-    if (runTimeSlice(this.#running).done) this.#running = null
+    if (runTimeSlice(this.#running, wantedMs).done) this.#running = null
+    this.#pausedMs = performance.now()
 
     if (this.#running || this.#triggered) this.#schedule()
     else this.#resolveIdleWaiters()

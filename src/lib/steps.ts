@@ -11,8 +11,8 @@ export function runToCompletion<T>(steps: Generator<void, T>): T {
 }
 
 /** Continues a computation until it ends or one time slice is used up, and returns the result of the last step. */
-export function runTimeSlice<T>(steps: Generator<void, T>): IteratorResult<void, T> {
-  const endMs = computeTimeSliceDeadline()
+export function runTimeSlice<T>(steps: Generator<void, T>, wantedMs = 0): IteratorResult<void, T> {
+  const endMs = computeTimeSliceDeadline(wantedMs)
   for (;;) {
     const step = steps.next()
     if (step.done || performance.now() >= endMs) return step

@@ -5,11 +5,12 @@
  * last step, and the slices of other tasks in the same event loop iteration must fit into that limit too.
  */
 const TIME_SLICE_MS = 4
+const MAX_TIME_SLICE_MS = 12
 
 /**
  * Returns the time at which work that starts now must yield to the event loop, in milliseconds on the clock of
- * `performance.now()`.
+ * `performance.now()`. Urgent work can ask for a longer slice with `wantedMs`.
  */
-export function computeTimeSliceDeadline(): number {
-  return performance.now() + TIME_SLICE_MS
+export function computeTimeSliceDeadline(wantedMs = 0): number {
+  return performance.now() + Math.min(Math.max(TIME_SLICE_MS, wantedMs), MAX_TIME_SLICE_MS)
 }
