@@ -61,7 +61,8 @@ export class CallerTable {
     if (before && sentMs < before.sentMs) return false
 
     // A caller with two cards on this link sends each round on both, but asks only on the one that serves the clients.
-    const isFromSpareCard = before?.sentMs === sentMs && before.askMs > 0 && message.askMs === 0
+    const isFromOtherCard = before?.sentMs === sentMs && before.mac !== arrival.mac
+    const isFromSpareCard = isFromOtherCard && before.askMs > 0 && message.askMs === 0
     const { askMs, mac } = isFromSpareCard ? before : { askMs: message.askMs, mac: arrival.mac }
 
     // The echoes for other speakers yield times far outside the life of this process.
