@@ -4,10 +4,12 @@
  * metrics read all decisions.
  */
 import type { Log } from '../lib/log.ts'
+import type { SpeakerCachedService } from '../model/service/service.ts'
 import { getNeighborProtocol } from '../net/neighbor-fast-path.ts'
 import type { RankReason } from '../plan/l2.ts'
 import { findWithdrawalCause, type MoveCause } from '../plan/move-cause.ts'
 import type { SkipReason } from '../plan/skip-reason.ts'
+import type { ServicePlans } from './planner.ts'
 
 /** The planner's result for one Service and one protocol. */
 type DecisionInput = Readonly<{ rankReason?: RankReason }> &
@@ -163,4 +165,18 @@ function buildDecision(input: DecisionInput): AnnounceDecision {
     return { fingerprint: reason, ips: [], skipReason: { reason, message }, higherRanked: outrankedBy ?? undefined }
   }
   return { fingerprint: input.ips.join(), ips: input.ips, peers: input.peers, skipReason: {} }
+}
+
+/** Records the plans of a Service in the log of each protocol. */
+export function recordDecisions(
+  logs: Readonly<Record<AnnounceProtocol, AnnounceDecisionLog>>,
+  { key, ingress }: SpeakerCachedService,
+  { l2, bgp }: ServicePlans,
+): void {
+  const l2Decision = l2.announce ? { announce: l2.announce, ips: l2.claims.map(({ ip }) => ip) } : l2
+  logs.layer2.record(key, l2Decision)
+
+  const ips = ingress.map(({ ip }) => ip)
+  const bgpDecision = bgp?.announce ? { ...bgp, ips, peers: bgp.routes.map(({ peer }) => peer) } : bgp
+  logs.bgp.record(key, bgpDecision)
 }
