@@ -71,7 +71,7 @@ test("promtool accepts the chart's alerting rules", () => {
   // promtool can open /dev/stdin only if it is a pipe.
   const check = 'cat | promtool check rules --lint-fatal /dev/stdin'
   const output = execFileSync('sh', ['-c', check], { input: stringify(rule?.get('spec')) })
-  assert.match(output.toString(), /SUCCESS: 31 rules found/)
+  assert.match(output.toString(), /SUCCESS: 32 rules found/)
 })
 
 function listRenderedAlerts(values: string): ReadonlySet<string> {
