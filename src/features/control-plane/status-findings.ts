@@ -51,14 +51,14 @@ export function buildControlPlaneFinding(
 }
 
 /**
- * Reports a VIP for which several nodes answer, or none. A claimant is an active node that has elected itself. If there
+ * Reports a VIP that several nodes claim, or none. A claimant is an active node that has elected itself. If there
  * is no claimant, `summary.owners` may still name a node that others have elected and whose status could not be read.
  */
 function checkOwner(summary: ControlPlaneSummary, active: readonly ControlPlaneStatus[]): readonly Finding[] {
   const { address, owners, nodes } = summary
   const claimants = active.flatMap(({ node, owner }) => (owner === node ? node : []))
   if (claimants.length > 1) {
-    const message = `${claimants.length} nodes answer for the VIP ${address}. Check that all nodes have the same key. Check that the firewall allows their memberlist port (by default 7950, TCP and UDP).`
+    const message = `${claimants.length} nodes have each elected themselves as the owner of the VIP ${address}. Check that all nodes have the same key. Check that the firewall allows their memberlist port (by default 7950, TCP and UDP).`
     return [buildControlPlaneFinding('controlPlaneSeveralOwners', message, claimants)]
   }
 
