@@ -76,6 +76,10 @@ export const CLUSTER_ROWS: readonly Row[] = [
     run: ['ui -o -', LARGE],
     baseline: ['status', LARGE],
   }),
+  defineRatioRow('ui -o with 5,000 Services that have no endpoints, against status', 3, {
+    run: ['ui -o -', ['noEndpoints', 5000]],
+    baseline: ['status', ['noEndpoints', 5000]],
+  }),
   ...Object.entries(GROWTH_CASES).flatMap(([command, shapes]) =>
     shapes.map((shape) => defineGrowthRow(command, shape)),
   ),
