@@ -76,6 +76,26 @@ for (const { family, ip } of FAMILIES) {
     fixture.assertOwner(ip, other)
   })
 
+  test(`a node keeps its ${family} address when the node that stood in for it stops just after a split`, async () => {
+    const fixture = await RollCallFixture.start(3)
+    const { cluster } = fixture
+    const [owner, ...peers] = fixture.listOwnerFirst(ip)
+    fixture.begin(cluster.network.separate([owner], 10_000))
+    await fixture.advance(10_000)
+
+    // The last frame that the owner gets from its substitute still lists the address.
+    const doesOwnerAnswer = () => cluster.clients.listResponders(ip).includes(owner.name)
+    cluster.speakers.rollCall.passes = () => false
+    assert.ok(await cluster.clock.runUntil(doesOwnerAnswer, 1000))
+    await fixture.advance(100)
+
+    // Both peers stop, so that the substitute's old list outweighs the owner.
+    for (const node of peers) fixture.begin(cluster.stopSpeaker(node))
+    await fixture.advance(300)
+
+    assert.ok(doesOwnerAnswer())
+  })
+
   test(`a speaker that restarts behind a firewall leaves the ${family} address to its only peer`, async () => {
     // Each of the two has the lower address once.
     for (const at of [0, 1]) {
