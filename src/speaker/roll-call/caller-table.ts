@@ -85,6 +85,13 @@ export class CallerTable {
     return before?.weight !== weight || before.askMs !== askMs || listed.size > countBefore || isNewlyDated
   }
 
+  /** Forgets the addresses that these speakers have listed. */
+  forgetListings(senders: ReadonlySet<string>): void {
+    for (const { sender, listed } of this.#callers.values()) {
+      if (senders.has(sender)) listed.clear()
+    }
+  }
+
   /** Forgets the callers that were last heard before `heardMs`, and the addresses last listed before `listedMs`. */
   expire({ heardMs, listedMs }: Readonly<{ heardMs: number; listedMs: number }>): void {
     for (const [key, caller] of this.#callers) {

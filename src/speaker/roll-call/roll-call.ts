@@ -211,6 +211,9 @@ export class RollCall {
     this.#isExtraRoundDue ||= weight !== before.weight
     if (!contacts.isSubsetOf(before.contacts)) this.#gainedContactMs = nowMs
 
+    // What a contact listed as a stranger is outdated, and would count again if it stopped.
+    this.#callers.forgetListings(contacts)
+
     // A stranger that has become a contact may still change the plans, for example by beginning a failback hold-down.
     const hasMetStranger = askedBefore.size > 0 && !heardBefore.isSubsetOf(strangers)
     const hasNewStranger = this.#askedLinks.size > 0 && !strangers.isSubsetOf(before.strangers)
