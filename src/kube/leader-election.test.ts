@@ -62,6 +62,43 @@ for (const { name, spec, transitions } of EDITED_SPEC_CASES) {
   })
 }
 
+test('LeaderElection.gap begins at the last renewal of the previous leader, also after a short term', async () => {
+  const clock = new SimClock()
+  const renewedMs = clock.wallMs() - 3_600_000
+  let stored: unknown = { metadata: { resourceVersion: '1' }, spec: { renewTime: new Date(renewedMs).toISOString() } }
+  let version = 1
+  let isAvailable = true
+  const api = new ScriptedKubeApi()
+  api.request = async ({ method, body }) => {
+    if (!isAvailable) throw createApiError('unavailable')
+    if (method === 'PUT') stored = { ...Object(body), metadata: { resourceVersion: String(++version) } }
+    return stored
+  }
+
+  const options = { api, namespace: 'metallb-system', name: 'metallb-controller', timing: TIMING, clock }
+  const lease = new LeaderElection({ ...options, bootMs: () => clock.monotonicMs(), random: () => 0 })
+  await lease.start(CANDIDATE, { onStartedLeading: () => {}, onStoppedLeading: () => {}, onError: () => {} })
+  assert.deepEqual(lease.gap, { fromMs: renewedMs, toMs: clock.wallMs() })
+
+  const interruptAfter = async (termMs: number) => {
+    await clock.advance(termMs)
+    const fromMs = clock.wallMs()
+    isAvailable = false
+    await clock.advance(30_000)
+    isAvailable = true
+    await clock.advance(5000)
+    assert.ok(lease.mayWrite())
+    return fromMs
+  }
+
+  await interruptAfter(10_000)
+  assert.equal(lease.gap?.fromMs, renewedMs)
+
+  const fromMs = await interruptAfter(120_000)
+  assert.ok(Math.abs(fromMs - (lease.gap?.fromMs ?? 0)) <= TIMING.retryPeriodMs)
+  await lease.stop()
+})
+
 test('LeaderElection sends at most one request per second to an unavailable API server', async () => {
   for (const random of [0, 0.2, 0.5, 0.8, 0.999]) {
     const clock = new SimClock()

@@ -12,7 +12,7 @@ import { test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { pathToFileURL } from 'node:url'
 import { chromium } from 'playwright-core'
-import type { Incident } from '../../src/findings/incident-history.ts'
+import { BLACKOUT, type Incident } from '../../src/findings/incident-history.ts'
 import { getNestedString } from '../../src/lib/unstructured.ts'
 import { buildWebUi } from '../../tools/build/build-ui.ts'
 import { CHART_DIRECTORY } from '../../tools/generate/render-chart.ts'
@@ -41,6 +41,8 @@ import { BIRD_ECMP_CONFIG } from '../framework/routers/router-hosts.ts'
 const ROOT = join(import.meta.dirname, '../..')
 const OUTPUT = join(ROOT, 'build/test/history')
 const MAX_GAP_ERROR_MS = 500
+/** The Lease is renewed every 2 s, and a Pod is ready for its traffic some time after the speaker has started. */
+const MAX_BLACKOUT_ERROR_MS = 5000
 const HOLD_TIME_MS = 3000
 const TIMEOUT_MS = 120_000
 const SHOPS = ['shop-1', 'shop-2', 'shop-3', 'shop-4', 'shop-5', 'shop-6', 'shop-7', 'shop-8']
@@ -210,6 +212,28 @@ async function cutSessions(fixture: Fixture): Promise<Outage> {
   return { cause: 'noSession', subject: 'router', gapsMs, maxErrorMs: HOLD_TIME_MS }
 }
 
+/** Cuts the power of all nodes, and returns the time for which the client got no reply at all. */
+async function cutAllPower(fixture: Fixture): Promise<number> {
+  const { ips, nodes, prober } = fixture
+  const fromMs = monotonicMs()
+
+  await Promise.all(nodes.map((node) => node.powerOff()))
+  await sleep(15_000)
+  const bootMs = monotonicMs()
+  await Promise.all(nodes.map((node) => node.powerOn()))
+
+  const hasReturned = (ip: string) => (prober.record.findLastReply(ip)?.atMs ?? 0) > bootMs
+  await eventually(() => assert.ok(ips.values().every(hasReturned)), TIMEOUT_MS)
+  await waitUntilHealthy(fixture)
+
+  const span = { fromMs, toMs: monotonicMs() }
+  return Math.min(...ips.values().map((ip) => prober.record.measureMaxReplyGapMs(ip, span)))
+}
+
+async function listBlackouts(fixture: Fixture): Promise<readonly Incident[]> {
+  return (await listIncidents(fixture)).filter(({ cause }) => cause === BLACKOUT)
+}
+
 async function saveOutputs(fixture: Fixture): Promise<void> {
   const commands = {
     'history.txt': ['history'],
@@ -254,13 +278,16 @@ test('the history outlives the Events and all our Pods, and tells of each outage
     assert.ok(ended.length >= outages.length)
   })
 
+  const blackoutMs = await cutAllPower(fixture)
+  await eventually(async () => assert.equal((await listBlackouts(fixture)).length, 1), TIMEOUT_MS)
+
   await runKubectl(fixture, ...METALLB_NAMESPACE_ARGS, 'delete', 'pods', '--all')
   await waitUntilHealthy(fixture)
   for (const namespace of ['default', 'metallb-system']) {
     await runKubectl(fixture, 'delete', '--raw', `/api/v1/namespaces/${namespace}/events`)
   }
   await saveOutputs(fixture)
-  const incidents = (await listIncidents(fixture)).filter(({ kind }) => kind !== 'planned')
+  const incidents = (await listIncidents(fixture)).filter(({ kind, cause }) => kind !== 'planned' && cause !== BLACKOUT)
 
   await t.test('history names each cause, and no other failure', async () => {
     assert.deepEqual(
@@ -290,6 +317,23 @@ test('the history outlives the Events and all our Pods, and tells of each outage
   })
 
   await t.test(
+    'the power loss of all nodes has all Services, and about the duration that the client saw',
+    async (step) => {
+      const [{ start = '', end = '', services = [] } = {}] = await listBlackouts(fixture)
+      const recordedMs = Date.parse(end) - Date.parse(start)
+      const figures = `recorded ${recordedMs} ms, the client saw ${Math.round(blackoutMs)} ms`
+      step.diagnostic(figures)
+
+      assert.ok(Math.abs(recordedMs - blackoutMs) <= MAX_BLACKOUT_ERROR_MS, figures)
+      assert.deepEqual(services.map(({ name }) => basename(name)).toSorted(), ['dns', ...SHOPS, 'solo'])
+      assert.match(
+        await runPlugin(fixture, 'history', 'node', fixture.soloNode.name),
+        /about .* no speaker was running/,
+      )
+    },
+  )
+
+  await t.test(
     "a dead node's incident says how long its Pods stayed, and that the controller did not mark them",
     () => {
       for (const incident of incidents.filter(({ cause }) => cause === 'speakerDied')) {
@@ -305,7 +349,7 @@ test('the history outlives the Events and all our Pods, and tells of each outage
     step.after(() => browser.close())
     const page = await browser.newPage({ viewport: { width: 1280, height: 800 } })
     await page.goto(pathToFileURL(join(OUTPUT, 'ui.html')).href)
-    await page.locator('#last-failure', { hasText: `${fixture.leaderNode.name} stopped responding` }).waitFor()
+    await page.locator('#last-failure', { hasText: 'no speaker was running' }).waitFor()
     await page.screenshot({ path: join(OUTPUT, 'ui.png'), fullPage: true })
 
     for (const { message, services } of incidents) {

@@ -61,8 +61,10 @@ function assertGap(actualMs: number | undefined, expectedMs: number): void {
   assert.ok(Math.abs((actualMs ?? Number.NaN) - expectedMs) <= MAX_GAP_ERROR_MS, `${actualMs} ms, not ${expectedMs} ms`)
 }
 
-test('a new cluster, a new Service that waits for its Pod, and scaling to zero write nothing', async () => {
+test('a new cluster is no incident, and a Service that waits for its Pod or is scaled to zero writes nothing', async () => {
   const cluster = await start()
+  const countWrites = () => [cluster.journalWriteCount, cluster.store.writeCount]
+  const writeCounts = countWrites()
 
   for (const pods of [
     [],
@@ -78,8 +80,33 @@ test('a new cluster, a new Service that waits for its Pod, and scaling to zero w
     await cluster.advance(SETTLE_MS)
   }
 
-  assert.deepEqual([cluster.journalWriteCount, cluster.store.writeCount, listIncidents(cluster, /./)], [0, 1, []])
+  assert.deepEqual([countWrites(), listIncidents(cluster, /./)], [writeCounts, []])
 })
+
+for (const nodes of [1, 3]) {
+  test(`a power loss of ${nodes === 1 ? 'the only node' : 'all nodes'} is one incident, with all its Services`, async () => {
+    const cluster = await start(nodes)
+    const numbers = Array.from({ length: nodes }, (_, number) => number)
+    putSolo(cluster, 0, [])
+    await cluster.advance(SETTLE_MS)
+
+    const fromMs = cluster.clock.wallMs()
+    cluster.store.resign()
+    for (const number of numbers) cluster.crash(cluster.getNode(number))
+    await cluster.advance(600_000)
+
+    const toMs = cluster.clock.wallMs()
+    cluster.store.lead({ getLeaderGap: () => ({ fromMs, toMs }) })
+    for (const number of numbers) await cluster.restart(number)
+    await cluster.advance(SETTLE_MS)
+
+    const [{ start: begin = '', end = '', services = [] } = {}] = listIncidents(cluster)
+    assert.deepEqual(summarize(listIncidents(cluster)), ['allSpeakersDown -'])
+    assert.equal(Date.parse(begin), Math.floor(fromMs))
+    assert.ok(Date.parse(end) >= toMs && Date.parse(end) < toMs + 10_000)
+    assert.equal(services.length, cluster.ips.length + 1)
+  })
+}
 
 // node0 is the first witness, so the next one must report its death.
 for (const number of [0, 2]) {

@@ -28,6 +28,8 @@ export class HistoryStore {
   data: Record<string, string> | undefined
   writeCount = 0
   isAvailable = true
+  pods: readonly unknown[] = []
+  podListCount = 0
   readonly #clock: Clock
   #term = new AbortController()
 
@@ -46,6 +48,7 @@ export class HistoryStore {
       namespace: 'metallb-system',
       journals: this.journals,
       getRecoveryView: () => null,
+      getLeaderGap: () => undefined,
       marksDeadNodePods: false,
       mayWrite: () => true,
       clock: this.#clock,
@@ -66,8 +69,13 @@ export class HistoryStore {
     return parsed.history
   }
 
-  async #respond({ method, body }: KubeRequest): Promise<unknown> {
+  async #respond({ method, path, body }: KubeRequest): Promise<unknown> {
     if (!this.isAvailable) throw createApiError('unavailable')
+
+    if (path.endsWith('/pods')) {
+      this.podListCount++
+      return { items: this.pods }
+    }
 
     if (method === 'PATCH') {
       this.data = Object(getNestedField(body, 'data'))
@@ -98,6 +106,7 @@ export class HistoryCluster extends SimSpeakerCluster {
         services: speaker.services,
         publish,
         isApiUnavailable: () => false,
+        hasTakenOver: false,
       }),
     )
     return node
