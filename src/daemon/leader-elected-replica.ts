@@ -6,7 +6,7 @@
 import { hostname } from 'node:os'
 import type { CommonFlags } from '../flags/daemon-flags.ts'
 import { createInformerSet, type WatchedResource } from '../kube/informer-set.ts'
-import { LeaderElection } from '../kube/leader-election.ts'
+import { LeaderElection, type LeaderGap } from '../kube/leader-election.ts'
 import type { LeaderElectionTiming } from '../kube/leader-election-fsm.ts'
 import { ResourceVersionTracker } from '../kube/resource-versions.ts'
 import { createStatusWriter, type KubeStatusWriter, type OwnerReference } from '../kube/status-writer.ts'
@@ -95,6 +95,11 @@ export class LeaderElectedReplica {
   /** The time at which the current leader acquired the Lease (spec.acquireTime). */
   get leaderSince(): string {
     return this.#election.acquireTime
+  }
+
+  /** The time without a leader before this replica's latest term. */
+  get leaderGap(): LeaderGap | undefined {
+    return this.#election.gap
   }
 
   /** Returns whether this replica is the leader, within its renew deadline, and has not begun to resign. */

@@ -12,6 +12,9 @@ const INCIDENTS_KEY = 'incidents.jsonl'
 const HEADER_KEY = 'header.json'
 const HISTORY_VERSION = 1
 
+/** The cause of an incident in which no speaker was running on any node. */
+export const BLACKOUT = 'allSpeakersDown'
+
 export const HISTORY_RETENTION_MS = 30 * 24 * 3_600_000
 export const MAX_SERVICES_PER_INCIDENT = 1000
 /** A node that is lost this often within the window is flapping. */
@@ -50,7 +53,7 @@ const INCIDENT_FIELDS = {
   id: v.pipe(boundedText(400), v.nonEmpty()),
   /** A `failure` is unplanned. A `workload` incident concerns one Service, whose own Pods are the cause. */
   kind: v.picklist(['failure', 'planned', 'workload']),
-  /** A cause of a move, or `noSession`. A later version may know more causes, so any code is accepted. */
+  /** A cause of a move, `noSession` or `allSpeakersDown`. A later version may know more causes, so any code is accepted. */
   cause: boundedText(64),
   /** The cause as a clause, such as "node-1 stopped responding". */
   message: boundedText(400),
@@ -59,6 +62,8 @@ const INCIDENT_FIELDS = {
   /** The BGPPeer that has lost its sessions. */
   peer: v.exactOptional(Name),
   start: Time,
+  /** Set if no speaker saw the start. `start` is then the last sign of a running speaker. */
+  isStartEstimated: v.exactOptional(v.literal(true)),
   /** When the cause ended. Absent while it lasts, and equal to `start` if it has no duration. */
   end: v.exactOptional(Time),
   /** Set if no speaker saw the end. `end` then says when the controller noticed it. */

@@ -18,11 +18,14 @@ export function describeIncident(incident: Incident, nowMs: number): string {
   return `${cause}; ${describeImpact(incident, nowMs)}`
 }
 
-/** Says how long the cause of an incident lasted: `46.00 s`, `at most 46.00 s`, `ongoing for 46.00 s` or `instant`. */
-export function describeDuration({ start, end, isEndEstimated }: Incident, nowMs: number): string {
+/** Says how long the cause of an incident lasted: `46.00 s`, `about 46.00 s`, `ongoing for 46.00 s`, `instant` and so on. */
+export function describeDuration({ start, end, isStartEstimated, isEndEstimated }: Incident, nowMs: number): string {
   if (end === undefined) return `ongoing for ${formatPreciseDuration(nowMs - Date.parse(start))}`
   if (end === start) return 'instant'
-  return `${isEndEstimated ? 'at most ' : ''}${formatPreciseDuration(Date.parse(end) - Date.parse(start))}`
+
+  const duration = formatPreciseDuration(Date.parse(end) - Date.parse(start))
+  if (isStartEstimated) return `about ${duration}`
+  return isEndEstimated ? `at most ${duration}` : duration
 }
 
 /** Says what an incident did to its Services, and how long the Pods of a dead node stayed in theirs. */
@@ -79,6 +82,11 @@ function describeGroup(services: readonly AffectedService[], nowMs: number): str
 export function measureGapMs({ gapMilliseconds, isDown, since }: AffectedService, nowMs: number): number | undefined {
   if (!isDown || since === undefined) return gapMilliseconds
   return (gapMilliseconds ?? 0) + Math.max(0, nowMs - Date.parse(since))
+}
+
+/** Reports whether an incident is about this node. One that no speaker survived is about every node. */
+export function concernsNode({ node, isStartEstimated }: Incident, name: string): boolean {
+  return node === name || isStartEstimated === true
 }
 
 /** Reports whether the cause of an incident, or an outage that it caused, lasted until `fromMs` or longer. */

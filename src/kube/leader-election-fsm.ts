@@ -39,6 +39,8 @@ export type LeaseRecord = Readonly<{
   transitions: number
   /** Time of acquisition in RFC 3339 format. It is informational only. */
   acquireTime: string
+  /** Time of the last renewal, likewise. */
+  renewTime?: string
   resourceVersion: string
 }>
 

@@ -42,8 +42,13 @@ const RELEASED_LEASE_DURATION_MS = 1000
 /** Server-side timeout of the Lease watch. The client-side idle timeout below is 30 s longer. */
 const WATCH_TIMEOUT_SECONDS = 300
 const WATCH_IDLE_TIMEOUT_MS = (WATCH_TIMEOUT_SECONDS + 30) * 1000
+/** A term that is shorter than this does not end a LeaderGap. An API server that has just started often drops leaders. */
+const MIN_STABLE_TERM_MS = 60_000
 
 type Lease = Json<V1Lease>
+
+/** A time without a leader, in milliseconds since the epoch: from the Lease's last renewal until its acquisition. */
+export type LeaderGap = Readonly<{ fromMs: number; toMs: number }>
 
 export type LeaderElectionOptions = Readonly<{
   api: KubeApi
@@ -77,6 +82,7 @@ export class LeaderElection {
   #listener: LeaderCallbacks | null = null
   #timer: Timer | null = null
   #releasing = false
+  #gap: LeaderGap | undefined
   /** Must resolve before the Lease is released. */
   #writesFinished: Promise<void> | undefined
   /** The holder last reported to the listener. */
@@ -129,6 +135,11 @@ export class LeaderElection {
   /** The acquireTime of the Lease, which is when the holder became leader, or '' if it is unknown. */
   get acquireTime(): string {
     return this.#state.record?.acquireTime ?? ''
+  }
+
+  /** The time without a leader before this replica's latest term. It is undefined if this replica created the Lease. */
+  get gap(): LeaderGap | undefined {
+    return this.#gap
   }
 
   /**
@@ -245,6 +256,8 @@ export class LeaderElection {
       // acquireTime tells when the current term as leader began, so only a renewal by the acting leader keeps it.
       const keepsAcquireTime = isRenewal && this.#state.role === 'leader' && Boolean(current.acquireTime)
       const acquireTime = keepsAcquireTime ? current.acquireTime : formatApiMicroTime(this.#options.clock.wallMs())
+      if (!keepsAcquireTime) this.#recordGap(Date.parse(current?.renewTime ?? ''))
+
       const response = await this.#write(current, {
         holder: identity,
         durationMs: timing.leaseDurationMs,
@@ -263,6 +276,14 @@ export class LeaderElection {
       const retryAfterMs = thrown instanceof KubeError ? (thrown.kind.retryAfterMs ?? 0) : 0
       this.#apply({ type: 'failed', atMs: bootMs(), retryAfterMs })
     }
+  }
+
+  #recordGap(renewedMs: number): void {
+    if (Number.isNaN(renewedMs)) return
+
+    const previous = this.#gap
+    const fromMs = previous && renewedMs - previous.toMs < MIN_STABLE_TERM_MS ? previous.fromMs : renewedMs
+    this.#gap = { fromMs, toMs: this.#options.clock.wallMs() }
   }
 
   async #release(record: LeaseRecord): Promise<void> {
@@ -393,6 +414,7 @@ function parseLeaseRecord(lease: Lease | null): LeaseRecord {
     durationMs: seconds > 0 ? seconds * 1000 : FALLBACK_LEASE_DURATION_MS,
     transitions: lease?.spec?.leaseTransitions ?? 0,
     acquireTime: lease?.spec?.acquireTime ?? '',
+    renewTime: lease?.spec?.renewTime ?? '',
     resourceVersion: lease?.metadata?.resourceVersion ?? '',
   }
 }

@@ -5,6 +5,7 @@
  * last step, and the slices of other tasks in the same event loop iteration must fit into that limit too.
  */
 const TIME_SLICE_MS = 4
+/** The longest slice of urgent work. It leaves room within that limit for one ordinary slice, and for both overruns. */
 const MAX_TIME_SLICE_MS = 12
 
 /**

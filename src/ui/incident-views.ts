@@ -3,6 +3,7 @@
 import type { StoredHistory } from '../diagnostics/cluster-facts.ts'
 import type { AffectedService, Incident } from '../findings/incident-history.ts'
 import {
+  concernsNode,
   describeDropped,
   describeDuration,
   describeEffect,
@@ -90,7 +91,8 @@ function place(element: HTMLElement, { left, width }: TimelineSpan): HTMLElement
 export function findIncidents(incidents: readonly Incident[], { kind, name }: UiSelection): readonly Incident[] {
   if (kind === 'incident') return incidents.filter(({ id }) => id === name)
   if (kind === 'service') return incidents.filter(({ services }) => services.some((row) => row.name === name))
-  return kind === 'node' || kind === 'peer' ? incidents.filter((incident) => incident[kind] === name) : []
+  if (kind === 'node') return incidents.filter((incident) => concernsNode(incident, name))
+  return kind === 'peer' ? incidents.filter(({ peer }) => peer === name) : []
 }
 
 /** Lists incidents, failures first. With a `service`, each names only its effect on that Service. */

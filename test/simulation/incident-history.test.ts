@@ -95,7 +95,7 @@ for (const nodes of [1, 3]) {
     for (const number of numbers) cluster.crash(cluster.getNode(number))
     await cluster.advance(600_000)
 
-    const toMs = cluster.clock.wallMs()
+    const toMs = Math.floor(cluster.clock.wallMs())
     cluster.store.lead({ getLeaderGap: () => ({ fromMs, toMs }) })
     for (const number of numbers) await cluster.restart(number)
     await cluster.advance(SETTLE_MS)

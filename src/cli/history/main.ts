@@ -2,7 +2,7 @@
 /** Implements `history`, which lists the recorded incidents. */
 import { computeTotalOutage, mayOmitService } from '../../diagnostics/total-outage.ts'
 import { HISTORY_RETENTION_MS, type Incident } from '../../findings/incident-history.ts'
-import { describeDamage, lastsUntil } from '../../findings/incident-text.ts'
+import { concernsNode, describeDamage, lastsUntil } from '../../findings/incident-text.ts'
 import { NODES, SERVICES } from '../../kube/api-resources.ts'
 import { getObject } from '../../kube/objects.ts'
 import { OperationalError } from '../../lib/errors.ts'
@@ -85,7 +85,7 @@ function parseSubject(args: readonly string[], defaultNamespace: string): Subjec
 
 function concerns(incident: Incident, { service, node }: Subject): boolean {
   if (service) return incident.services.some(({ name }) => name === service)
-  return node === undefined || incident.node === node
+  return node === undefined || concernsNode(incident, node)
 }
 
 /** Throws a usage error unless the subject exists, so that a mistyped name does not look like a clean record. */

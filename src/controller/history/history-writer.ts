@@ -4,6 +4,7 @@ import { setImmediate as nextTick } from 'node:timers/promises'
 import { isDeepStrictEqual } from 'node:util'
 import { ConfigMapPublisher } from '../../daemon/configmap-publisher.ts'
 import { Job } from '../../daemon/job.ts'
+import { OWN_SPEAKER_LABEL_SELECTOR } from '../../daemon/speaker-pods.ts'
 import {
   countRecentNodeLosses,
   encodeHistory,
@@ -12,12 +13,14 @@ import {
   parseHistory,
 } from '../../findings/incident-history.ts'
 import type { KubeApi } from '../../kube/api.ts'
-import { CONFIG_MAPS } from '../../kube/api-resources.ts'
-import { getObject } from '../../kube/objects.ts'
+import { CONFIG_MAPS, PODS } from '../../kube/api-resources.ts'
+import type { LeaderGap } from '../../kube/leader-election.ts'
+import { getObject, listObjects } from '../../kube/objects.ts'
 import type { Clock } from '../../lib/clock.ts'
 import { OperationalError } from '../../lib/errors.ts'
 import type { Log } from '../../lib/log.ts'
 import { runTimeSlice } from '../../lib/steps.ts'
+import { BlackoutVerifier } from './blackout-verifier.ts'
 import { boundHistory, expireIncidents } from './bound-history.ts'
 import type { JournalCache } from './journal-cache.ts'
 import { countUnread, hasNewReports, mergeJournals } from './merge-reports.ts'
@@ -32,7 +35,8 @@ const MAX_BYTES_PER_MS = 25
 export type HistoryWriterOptions = Readonly<{
   api: Pick<KubeApi, 'request'>
   namespace: string
-  journals: Pick<JournalCache, 'list'>
+  journals: Pick<JournalCache, 'list' | 'lastStopMs'>
+  getLeaderGap(): LeaderGap | undefined
   /** Returns null while the controller does not know the cluster's state. */
   getRecoveryView(): RecoveryView | null
   marksDeadNodePods: boolean
@@ -47,12 +51,17 @@ export class HistoryWriter {
   readonly #options: HistoryWriterOptions
   readonly #publisher: ConfigMapPublisher<Record<string, string>>
   readonly #orphans = new OrphanCloser()
+  readonly #blackouts: BlackoutVerifier
   /** What the ConfigMap held when it was last read or written in this term. */
   #stored: StoredHistory | null = null
   #writtenBytes = 0
 
   constructor(options: HistoryWriterOptions) {
+    const { api, namespace } = options
+    const listSpeakerPods = () => listObjects(api, PODS, { namespace, labelSelector: OWN_SPEAKER_LABEL_SELECTOR })
+
     this.#options = options
+    this.#blackouts = new BlackoutVerifier({ ...options, listSpeakerPods })
     this.#publisher = new ConfigMapPublisher({
       ...options,
       name: HISTORY_CONFIG_MAP,
@@ -98,7 +107,8 @@ export class HistoryWriter {
     const context = { nowMs: clock.wallMs(), marksDeadNodePods }
     const since = stored.since ?? new Date(context.nowMs).toISOString()
 
-    const merged = await runInSlices(mergeJournals({ ...stored, since }, journals.list(), context))
+    const verified = await this.#blackouts.verify(journals.list(), stored)
+    const merged = await runInSlices(mergeJournals({ ...stored, since }, verified, context))
     const history = await runInSlices(boundHistory(this.#closeAndExpire(merged)))
     const data = encodeHistory(history)
 

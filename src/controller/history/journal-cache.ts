@@ -2,7 +2,7 @@
 import { type IncidentJournal, parseJournal } from '../../findings/incident-journal.ts'
 import type { Clock } from '../../lib/clock.ts'
 import type { ObjectWatchEvent } from '../../lib/kube-object.ts'
-import { parseConfigurationState } from '../../model/configuration-state.ts'
+import { getCondition, parseConfigurationState, STOPPED_CONDITION } from '../../model/configuration-state.ts'
 
 /** A compromised speaker can create objects with arbitrary names, so the cache is bounded. */
 const MAX_CACHED_CHARS = 16_000_000
@@ -18,6 +18,7 @@ export class JournalCache {
   readonly #entries = new Map<string, Entry>()
   readonly #currentByNode = new Map<string, Entry>()
   #chars = 0
+  #lastStopMs: number | undefined
 
   constructor(clock: Clock) {
     this.#clock = clock
@@ -26,7 +27,13 @@ export class JournalCache {
   onEvent({ type, object }: ObjectWatchEvent): void {
     if (object.kind !== 'ConfigurationState') return
 
-    const { node, status } = parseConfigurationState(object)
+    const state = parseConfigurationState(object)
+    const { node, status, hasStopped } = state
+    if (node !== '' && (hasStopped || type !== 'applied')) {
+      const stopMs = Date.parse(getCondition(state, STOPPED_CONDITION.type).lastTransitionTime) || this.#clock.wallMs()
+      this.#lastStopMs = Math.max(this.#lastStopMs ?? 0, stopMs)
+    }
+
     const previous = this.#currentByNode.get(node)
     if (previous) previous.goneMs = this.#clock.monotonicMs()
     this.#currentByNode.delete(node)
@@ -39,6 +46,11 @@ export class JournalCache {
       const hasExpired = this.#clock.monotonicMs() - goneMs > GONE_JOURNAL_MS
       if (hasExpired || this.#chars > MAX_CACHED_CHARS) this.#delete(id)
     }
+  }
+
+  /** When a speaker last stopped or lost its ConfigurationState, in milliseconds since the epoch. */
+  get lastStopMs(): number | undefined {
+    return this.#lastStopMs
   }
 
   list(): readonly IncidentJournal[] {

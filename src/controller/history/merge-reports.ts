@@ -2,6 +2,7 @@
 /** Merges the speakers' reports into the history. A cursor for each journal ensures that each report is merged once. */
 import {
   type AffectedService,
+  BLACKOUT,
   Incident,
   type IncidentHistory,
   MAX_SERVICES_PER_INCIDENT,
@@ -45,8 +46,11 @@ export function* mergeJournals(
       const report = number > cursor ? parseOrNull(Incident, incident) : null
       if (!report || Date.parse(report.end ?? report.start) > nowMs + MAX_CLOCK_LEAD_MS) continue
 
-      mergeReport(incidents, report.cause === 'speakerDied' ? { ...report, marksDeadNodePods } : report)
       missing--
+      const isRefuted = report.cause === BLACKOUT && !report.isStartEstimated
+      if (isRefuted) continue
+
+      mergeReport(incidents, report.cause === 'speakerDied' ? { ...report, marksDeadNodePods } : report)
       yield
     }
     unread += Math.max(0, missing)

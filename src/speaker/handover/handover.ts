@@ -42,6 +42,7 @@ export class Handover {
   readonly #server = createServer()
   readonly #standbys = new Set<Socket>()
   #hasSuccessor = false
+  #hasTakenOver = false
 
   /** `bind` is the address of the memberlist. */
   constructor(bind: SocketAddress, daemon: HandoverDaemon) {
@@ -79,7 +80,13 @@ export class Handover {
     exposed.adminHandlers = null
     readiness.markNotReady('objects', 'are being planned')
     log.info('taking over from the previous speaker')
+    this.#hasTakenOver = true
     return started
+  }
+
+  /** Whether this speaker has stood by until its predecessor ended. */
+  get hasTakenOver(): boolean {
+    return this.#hasTakenOver
   }
 
   /** Accepts standbys. Call it once this speaker holds the node's ports. */

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Names and classifies the causes of incidents. */
 import type { AddressMove } from '../../findings/address-move.ts'
-import type { Incident } from '../../findings/incident-history.ts'
+import { BLACKOUT, type Incident } from '../../findings/incident-history.ts'
 import type { Clock } from '../../lib/clock.ts'
 import { explainDeparture, type MoveCause } from '../../plan/move-cause.ts'
 import { CONFIGURATION_CHANGED } from '../../plan/outage-cause.ts'
@@ -48,6 +48,11 @@ export function describeDeparture(node: string, { isDead, id }: Departure, start
   const { code, phrase } = explainDeparture(node, isDead)
   const facts = describeIncident({ cause: code, message: phrase, node }, start)
   return id === undefined ? facts : { ...facts, id: `${code}/${node}/${id}` }
+}
+
+/** Returns the facts about a time without speakers, which the one on `node` has ended. The controller finds the start. */
+export function describeBlackout(node: string, end: string): IncidentFacts {
+  return { ...describeIncident({ cause: BLACKOUT, message: 'no speaker was running on any node', node }, end), end }
 }
 
 /** Returns the facts about the incident that has moved a Service from a live speaker to the node `to`. */

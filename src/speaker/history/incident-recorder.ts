@@ -21,6 +21,7 @@ import type { MembershipCoordinator } from '../standing/coordinator.ts'
 import { computeShutdownOverlapMs } from '../standing/drain.ts'
 import { FollowedIncident } from './followed-incident.ts'
 import {
+  describeBlackout,
   describeDeparture,
   describeIncident,
   describeMoveCause,
@@ -48,6 +49,7 @@ export type IncidentRecorderOptions = JournalOptions &
   Readonly<{
     node: string
     clock: Clock
+    hasTakenOver: boolean
     membership: Pick<MembershipCoordinator, 'getDeparture' | 'mayBeCutOff'>
     services: Pick<ServiceCache, 'get' | 'keys'>
   }>
@@ -92,6 +94,9 @@ export class IncidentRecorder implements Partial<AnnounceDecisionObserver> {
   }
 
   onAllPlanned(state: ClusterState): void {
+    const isFirstSpeaker = !this.#latest && state.speakers.size === 1 && !this.#options.hasTakenOver
+    if (isFirstSpeaker) this.#reportBlackout(state)
+
     if (state !== this.#latest?.state) this.#latest = { state, sinceMs: this.#options.clock.monotonicMs() }
     if (state !== this.#compared || this.#planned.size > 0) this.#scheduleComparison()
   }
@@ -115,6 +120,19 @@ export class IncidentRecorder implements Partial<AnnounceDecisionObserver> {
     this.#timer?.cancel()
     this.#runner.close()
     this.#journal.close()
+  }
+
+  /** Reports that no speaker announced until now. Services without Pods count too, because a reboot may have taken those. */
+  #reportBlackout({ model }: ClusterState): void {
+    const { node, clock, services } = this.#options
+    const names = [...services.keys()].filter((key) => {
+      const cached = services.get(key)
+      return cached && resolveAssignedAddresses(cached.service, model).ok
+    })
+    if (names.length === 0) return
+
+    const affected = names.map((name) => ({ name, effect: 'unannounced' as const }))
+    this.#journal.add(describeBlackout(node, formatMonotonicTime(clock, clock.monotonicMs())), affected)
   }
 
   #scheduleComparison(): void {
