@@ -10,6 +10,7 @@ import {
   selectOpenAt,
 } from '../../framework/connections/connections.ts'
 import { type Measurement, median } from '../measurement.ts'
+import type { OpenFlowRecord } from './open-flows.ts'
 import {
   buildDuplicatesFigure,
   buildLostQueriesFigure,
@@ -34,6 +35,7 @@ export type BgpEventResult = Readonly<{
   routeChangesMs: readonly number[]
   connections: readonly ConnectionRecord[]
   queries: readonly QueryRecord[]
+  flows?: readonly OpenFlowRecord[]
 }>
 
 /** The event that must reset connections without the agent, to show that the benchmark can fail. */

@@ -18,6 +18,7 @@ import { MARGIN_MS, startClient } from './client.ts'
 import { type BenchCluster, rollSpeakers, waitForPods } from './cluster.ts'
 import { bootVictim, cutPower, killSpeaker, POWER_OFF_MS, runTimed, shutDown } from './faults.ts'
 import { NODE_OUTAGES } from './figures.ts'
+import { prepareOpenFlows } from './open-flows-setup.ts'
 import { observeEvent, UPGRADE_TRAFFIC } from './opt-in-event.ts'
 import type { OptInEventResult } from './opt-in-figures.ts'
 import type { BenchProtocol } from './protocol.ts'
@@ -100,6 +101,7 @@ async function measureEvent(cluster: BgpCluster, event: string, cause: BgpEvent)
     holding: HOLDING,
     sendsQueries: NODE_OUTAGES.has(event),
     gateway: CLIENT_GATEWAY,
+    ...(await prepareOpenFlows(cluster, event)),
   })
   await sleep(MARGIN_MS)
   const { startUnixMs, ...times } = await cause(cluster)

@@ -12,6 +12,8 @@ import { get } from 'node:http'
 import { connect, type Socket } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { ANSWER_TIMEOUT_MS, type ConnectionRecord, parsePath } from '../../framework/connections/connections.ts'
+import { type OpenFlowRecord, type OpenFlowSettings, runOpenFlows } from './open-flows.ts'
+import { hasClusterPolicy } from './outage-figures.ts'
 import type { QueryRecord, SessionRecord } from './queries.ts'
 
 /** The connections to `ip` are recorded as the series `name`. */
@@ -28,6 +30,8 @@ export type ClientSettings = Readonly<{
   sendsQueries: boolean
   /** The number of UDP sessions with each target, none by default. */
   sessionCount?: number
+  /** Set to open flows to the Pod of a failing node, for each target with the policy Cluster. */
+  openFlows?: OpenFlowSettings
   nodesByAddress: Readonly<Record<string, string>>
 }>
 
@@ -35,6 +39,7 @@ export type ClientRecords = Readonly<{
   connections: readonly ConnectionRecord[]
   queries: readonly QueryRecord[]
   sessions: readonly SessionRecord[]
+  flows: readonly OpenFlowRecord[]
 }>
 
 const CONNECT_INTERVAL_MS = 50
@@ -51,6 +56,7 @@ const {
   holding,
   sendsQueries,
   sessionCount = 0,
+  openFlows,
   nodesByAddress,
 }: ClientSettings = JSON.parse(process.argv[2] ?? '')
 const stop = new AbortController()
@@ -162,6 +168,9 @@ process.on('disconnect', () => process.exit())
 process.send?.('started')
 
 const sessions = targets.flatMap((target) => Array.from({ length: sessionCount }, () => runSession(target)))
+const flows = targets.flatMap((target) =>
+  openFlows && hasClusterPolicy(target.name) ? runOpenFlows(target, openFlows) : [],
+)
 const connections: Promise<ConnectionRecord>[] = []
 const queries: Promise<QueryRecord>[] = []
 const startMs = performance.now()
@@ -179,5 +188,6 @@ const records: ClientRecords = {
   connections: await Promise.all(connections),
   queries: await Promise.all(queries),
   sessions: await Promise.all(sessions),
+  flows: (await Promise.all(flows)).flat(),
 }
 process.send?.(records)

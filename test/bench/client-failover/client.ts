@@ -64,7 +64,7 @@ export async function startClient(
   return { neighbors, stop }
 }
 
-function subtractStartTime({ connections, queries, sessions }: ClientRecords, startUnixMs: number): ClientRecords {
+function subtractStartTime({ connections, queries, ...others }: ClientRecords, startUnixMs: number): ClientRecords {
   return {
     connections: connections.map(({ broken, ...record }) => ({
       ...record,
@@ -73,6 +73,6 @@ function subtractStartTime({ connections, queries, sessions }: ClientRecords, st
       ...(broken && { broken: { kind: broken.kind, atMs: broken.atMs - startUnixMs } }),
     })),
     queries: queries.map((record) => ({ ...record, sentMs: record.sentMs - startUnixMs })),
-    sessions,
+    ...others,
   }
 }

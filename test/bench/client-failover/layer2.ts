@@ -18,6 +18,7 @@ import {
   stallSpeaker,
 } from './faults.ts'
 import { type Layer2EventResult, NODE_OUTAGES, OLD_CLIENT_SUFFIX } from './figures.ts'
+import { prepareOpenFlows } from './open-flows-setup.ts'
 import type { BenchProtocol } from './protocol.ts'
 
 type Layer2Event = Readonly<{ name: string; cause(cluster: BenchCluster): Promise<number> }>
@@ -71,7 +72,13 @@ export const LAYER2: BenchProtocol = {
 async function measureEvent(cluster: BenchCluster, { name, cause }: Layer2Event): Promise<Layer2EventResult> {
   const isOutage = NODE_OUTAGES.has(name)
   await waitForAnnouncers(cluster, SERVICES)
-  const client = await startClient(cluster, { targets: SERVICES, holding: HOLDING, sendsQueries: isOutage })
+  const flowOptions = await prepareOpenFlows(cluster, name)
+  const client = await startClient(cluster, {
+    targets: SERVICES,
+    holding: HOLDING,
+    sendsQueries: isOutage,
+    ...flowOptions,
+  })
   const clients = isOutage && HAS_LINEAR_SYN_TIMEOUTS ? [client, await startOldClient(cluster)] : [client]
   await sleep(MARGIN_MS)
   const mark = client.neighbors.mark()
@@ -98,8 +105,9 @@ async function measureEvent(cluster: BenchCluster, { name, cause }: Layer2Event)
     event: name,
     connections: records.flatMap(({ connections }) => connections),
     queries: records.flatMap(({ queries }) => queries),
+    flows: records.flatMap(({ flows }) => flows),
     moveMs,
-    ...(returnMs !== undefined && { outage: { returnMs, lastMovesMs } }),
+    ...(returnMs !== undefined && { outage: { node: cluster.victim.name, returnMs, lastMovesMs } }),
     hasLinearSynTimeouts: HAS_LINEAR_SYN_TIMEOUTS,
     ...(name === 'idle' && { memoryMib: await readSpeakerMemoryMib(cluster) }),
   }

@@ -1,8 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Derives the figures of a node's outage that Layer 2 and BGP share. A figure for which nothing was observed is NaN. */
 
-import { type ConnectionRecord, countOutcomes, RETURN_WINDOW_MS } from '../../framework/connections/connections.ts'
+import {
+  type ConnectionRecord,
+  countOutcomes,
+  RETURN_WINDOW_MS,
+  selectOpenAt,
+} from '../../framework/connections/connections.ts'
 import type { Measurement } from '../measurement.ts'
+import type { OpenFlowRecord } from './open-flows.ts'
 import { isLost, type QueryRecord } from './queries.ts'
 import { hasAgent, type Variant } from './variants.ts'
 
@@ -13,6 +19,15 @@ export const MAX_OUTAGE_AFFECTED_PERCENT = 5
 const MAX_RETURN_AFFECTED_PERCENT = 1
 /** The event `reboot` has no such bound. With BGP, it is so short that Kubernetes still lists the node's former Pods. */
 const BOUNDED_RETURN_EVENT = 'power-loss'
+
+const MAX_DEAD_POD_RESET_MS = 15_000
+/** The figure of each kind of open flow, and its bound in milliseconds. */
+const OPEN_FLOW_FIGURES = [
+  ['nodeOff', 'an idle connection is reset', MAX_DEAD_POD_RESET_MS],
+  ['nodeBack', 'an idle connection is reset after the return', MAX_DEAD_POD_RESET_MS],
+  ['udp', 'a UDP flow reaches another Pod', 12_000],
+  ['http2', 'an HTTP/2 client reaches another Pod', MAX_DEAD_POD_RESET_MS],
+] as const
 
 /**
  * A figure covers what began in the `windowMs` after `fromMs`, which by default is the start of the outage. `threshold`
@@ -101,4 +116,44 @@ export function buildDuplicatesFigure(queries: readonly QueryRecord[]): Measurem
     threshold: 0,
     note: `of ${answered.length} answered`,
   }
+}
+
+type DeadPodRecords = Readonly<{
+  connections: readonly ConnectionRecord[]
+  flows?: readonly OpenFlowRecord[]
+  outage?: Readonly<{ node: string }>
+}>
+
+/**
+ * Returns the longest time for which each kind of open flow to the dead node's Pod has waited. A flow that hangs counts
+ * with the time at which its client gave up. It returns nothing for an event without such flows.
+ */
+export function buildDeadPodFigures(
+  { connections, flows = [], outage }: DeadPodRecords,
+  hasBounds: boolean,
+): Measurement[] {
+  if (flows.length === 0) return []
+
+  const build = (name: string, threshold: number, timesMs: readonly number[]): Measurement => ({
+    name: `dead Pod, ${name}`,
+    value: timesMs.length > 0 ? Math.max(...timesMs) : Number.NaN,
+    unit: 'ms',
+    threshold: hasBounds ? threshold : null,
+    timer: 'probes of a silent node',
+    note: `of ${timesMs.length}`,
+  })
+
+  const sendingMs = selectOpenAt(connections, [0]).flatMap(({ series, path, broken }) =>
+    hasClusterPolicy(series) && broken && path?.podNode === outage?.node ? broken.atMs : [],
+  )
+  return [
+    build('a connection that sends is reset', MAX_DEAD_POD_RESET_MS, sendingMs),
+    ...OPEN_FLOW_FIGURES.map(([kind, name, threshold]) =>
+      build(
+        name,
+        threshold,
+        flows.flatMap((flow) => (flow.kind === kind ? flow.waitMs : [])),
+      ),
+    ),
+  ]
 }

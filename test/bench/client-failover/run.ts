@@ -34,7 +34,7 @@ const MAIN_FIGURES = [
   /^idle: memory/,
   /^power-loss: (?:cluster|local)(?:-announcer)?(?:-old-client)?, (?:failed|slow or failed|lost UDP queries)$/,
   /^power-loss: cluster(?:-announcer)?, slow or failed (?:from unused ports )?after the return$/,
-  /^power-loss: the address/,
+  /^power-loss: (?:the address|dead Pod)/,
   /^power-loss: local, longest time to the reset$/,
   /^rollout: open at the start/,
   /^(?:graceful-)?kill: .*reset or hung$/,
