@@ -9,6 +9,7 @@ const FROZEN_SAMPLE = {
   'header.json':
     '{"version":1,"since":"2026-01-01T00:00:00.000Z","dropped":{"failure":1,"planned":2,"workload":3,"unread":4,"until":"2026-01-20T00:00:00.000Z"},"cursors":{"5f0c2a9e":7}}',
   'incidents.jsonl': [
+    '{"id":"e","kind":"failure","cause":"allSpeakersDown","message":"no speaker was running on any node","start":"2026-01-31T13:00:00.000Z","startEstimate":"close","end":"2026-01-31T13:03:00.000Z","services":[{"name":"shop/web","effect":"unannounced"}]}\n',
     '{"id":"d","kind":"workload","cause":"noEndpoints","message":"none of its Pods was ready","start":"2026-01-31T12:00:00.000Z","count":3,"witness":"5f0c2a9e/4","services":[{"name":"shop/api","effect":"unannounced","since":"2026-01-31T12:30:00.000Z","isDown":true,"gapMilliseconds":9000}]}\n',
     '{"id":"c","kind":"failure","cause":"noSession","message":"no session","peer":"router","start":"2026-01-31T11:00:00.000Z","end":"2026-01-31T11:00:25.000Z","isEndEstimated":true,"omittedServices":12,"services":[]}\n',
     '{"id":"b","kind":"planned","cause":"drained","message":"b is drained","node":"b","start":"2026-01-31T10:00:00.000Z","end":"2026-01-31T10:10:00.000Z","services":[{"name":"shop/dns","effect":"rerouted"}]}\n',
@@ -52,7 +53,7 @@ test('parseHistory counts damaged lines and reads the others', () => {
   assert.equal(damagedLines, 3)
   assert.deepEqual(
     history.incidents.map(({ id }) => id),
-    ['b', 'a'],
+    ['e', 'b', 'a'],
   )
 })
 

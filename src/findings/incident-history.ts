@@ -12,9 +12,6 @@ const INCIDENTS_KEY = 'incidents.jsonl'
 const HEADER_KEY = 'header.json'
 const HISTORY_VERSION = 1
 
-/** The cause of an incident in which no speaker was running on any node. */
-export const BLACKOUT = 'allSpeakersDown'
-
 export const HISTORY_RETENTION_MS = 30 * 24 * 3_600_000
 export const MAX_SERVICES_PER_INCIDENT = 1000
 /** A node that is lost this often within the window is flapping. */
@@ -62,8 +59,8 @@ const INCIDENT_FIELDS = {
   /** The BGPPeer that has lost its sessions. */
   peer: v.exactOptional(Name),
   start: Time,
-  /** Set if no speaker saw the start. `start` is then the last sign of a running speaker. */
-  isStartEstimated: v.exactOptional(v.literal(true)),
+  /** Set if no speaker saw the start. With `late`, the incident began at an unknown time before `start`. */
+  startEstimate: v.exactOptional(v.picklist(['close', 'late'])),
   /** When the cause ended. Absent while it lasts, and equal to `start` if it has no duration. */
   end: v.exactOptional(Time),
   /** Set if no speaker saw the end. `end` then says when the controller noticed it. */

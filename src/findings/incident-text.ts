@@ -4,6 +4,9 @@ import { formatPluralizedCount, pluralize } from '../lib/plural.ts'
 import { formatPreciseDuration, formatTime } from '../lib/time-format.ts'
 import type { AffectedService, Incident, IncidentHistory } from './incident-history.ts'
 
+/** The cause of an incident in which no speaker was running on any node. */
+export const BLACKOUT = 'allSpeakersDown'
+
 export const MARK_DEAD_NODE_PODS_ADVICE =
   "controller.markDeadNodePods was off when a node stopped responding. Set this Helm value to take a dead node's Pods out of their Services within seconds. Until they leave, requests to them fail, also behind an ingress controller."
 
@@ -19,12 +22,12 @@ export function describeIncident(incident: Incident, nowMs: number): string {
 }
 
 /** Says how long the cause of an incident lasted: `46.00 s`, `about 46.00 s`, `ongoing for 46.00 s`, `instant` and so on. */
-export function describeDuration({ start, end, isStartEstimated, isEndEstimated }: Incident, nowMs: number): string {
+export function describeDuration({ start, end, startEstimate, isEndEstimated }: Incident, nowMs: number): string {
   if (end === undefined) return `ongoing for ${formatPreciseDuration(nowMs - Date.parse(start))}`
   if (end === start) return 'instant'
 
   const duration = formatPreciseDuration(Date.parse(end) - Date.parse(start))
-  if (isStartEstimated) return `about ${duration}`
+  if (startEstimate) return `${startEstimate === 'late' ? 'at least' : 'about'} ${duration}`
   return isEndEstimated ? `at most ${duration}` : duration
 }
 
@@ -85,8 +88,8 @@ export function measureGapMs({ gapMilliseconds, isDown, since }: AffectedService
 }
 
 /** Reports whether an incident is about this node. One that no speaker survived is about every node. */
-export function concernsNode({ node, isStartEstimated }: Incident, name: string): boolean {
-  return node === name || isStartEstimated === true
+export function concernsNode({ node, cause }: Incident, name: string): boolean {
+  return node === name || cause === BLACKOUT
 }
 
 /** Reports whether the cause of an incident, or an outage that it caused, lasted until `fromMs` or longer. */

@@ -42,7 +42,7 @@ const RELEASED_LEASE_DURATION_MS = 1000
 /** Server-side timeout of the Lease watch. The client-side idle timeout below is 30 s longer. */
 const WATCH_TIMEOUT_SECONDS = 300
 const WATCH_IDLE_TIMEOUT_MS = (WATCH_TIMEOUT_SECONDS + 30) * 1000
-/** A term that is shorter than this does not end a LeaderGap. An API server that has just started often drops leaders. */
+/** Gaps with a shorter term between them count as one, because leaders often lose the Lease while an API server starts. */
 const MIN_STABLE_TERM_MS = 60_000
 
 type Lease = Json<V1Lease>

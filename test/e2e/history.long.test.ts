@@ -12,7 +12,8 @@ import { test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { pathToFileURL } from 'node:url'
 import { chromium } from 'playwright-core'
-import { BLACKOUT, type Incident } from '../../src/findings/incident-history.ts'
+import type { Incident } from '../../src/findings/incident-history.ts'
+import { BLACKOUT } from '../../src/findings/incident-text.ts'
 import { getNestedString } from '../../src/lib/unstructured.ts'
 import { buildWebUi } from '../../tools/build/build-ui.ts'
 import { CHART_DIRECTORY } from '../../tools/generate/render-chart.ts'
@@ -231,7 +232,7 @@ async function cutAllPower(fixture: Fixture): Promise<number> {
 }
 
 async function listBlackouts(fixture: Fixture): Promise<readonly Incident[]> {
-  return (await listIncidents(fixture)).filter(({ cause }) => cause === BLACKOUT)
+  return (await listIncidents(fixture)).filter(({ kind, cause }) => kind === 'failure' && cause === BLACKOUT)
 }
 
 async function saveOutputs(fixture: Fixture): Promise<void> {
@@ -319,7 +320,9 @@ test('the history outlives the Events and all our Pods, and tells of each outage
   await t.test(
     'the power loss of all nodes has all Services, and about the duration that the client saw',
     async (step) => {
-      const [{ start = '', end = '', services = [] } = {}] = await listBlackouts(fixture)
+      const [{ start = '', end = '', services = [] } = {}, ...others] = await listBlackouts(fixture)
+      assert.deepEqual(others, [], 'the deletion of the Pods is planned')
+
       const recordedMs = Date.parse(end) - Date.parse(start)
       const figures = `recorded ${recordedMs} ms, the client saw ${Math.round(blackoutMs)} ms`
       step.diagnostic(figures)

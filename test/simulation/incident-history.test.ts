@@ -108,6 +108,20 @@ for (const nodes of [1, 3]) {
   })
 }
 
+test("a handover on a cluster's only node is no incident", async () => {
+  const cluster = await start(1)
+  await cluster.advance(SETTLE_MS)
+
+  const nowMs = cluster.clock.wallMs()
+  cluster.store.lead({ getLeaderGap: () => ({ fromMs: nowMs - 1000, toMs: nowMs }) })
+  cluster.hasHandover = true
+  cluster.crash(cluster.getNode(0))
+  await cluster.restart(0)
+  await cluster.advance(SETTLE_MS)
+
+  assert.deepEqual(listIncidents(cluster, /./), [])
+})
+
 // node0 is the first witness, so the next one must report its death.
 for (const number of [0, 2]) {
   test(`a power loss of node${number} is one incident, with its moves, its Local Service and its Pods`, async () => {

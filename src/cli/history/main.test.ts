@@ -42,6 +42,7 @@ const UNREADY = buildIncident({
   message: 'no Pod is ready',
   services: [{ name: 'default/web', effect: 'unannounced', since: ago(MINUTE_MS), isDown: true }],
 })
+const BLACKOUT = buildIncident({ startMs: NOW_MS - HOUR_MS, cause: 'allSpeakersDown', startEstimate: 'close' })
 
 type Arrange = (context: FakeCommandContext) => unknown
 
@@ -115,6 +116,8 @@ const CASES: readonly (readonly [line: string, arrangements: readonly Arrange[],
   ['history', [storeData({ 'header.json': '{"version":2}' })], 2, /only a later release/],
   ['history', [remove], 2, /^error: cannot read the history: ConfigMap metallb-history does not exist/],
   ['history', [forbid], 2, /^error: cannot read the history: forbidden: missing permission to get configmaps/],
+  ['history node node-1', [store([BLACKOUT])], 0, /about 1 min .* 1 incident of node-1/],
+  ['history node node-9', [store([BLACKOUT])], 2, /^error: Node node-9 does not exist/],
   ['history node node-9', [NIGHT], 2, /^error: Node node-9 does not exist, and no incident names it/],
   ['history svc wbe', [NIGHT], 2, /^error: Service default\/wbe does not exist, and no incident names it/],
   [

@@ -46,8 +46,8 @@ export async function runHistory(
 
   // An object that was deleted still has its history.
   const { incidents: stored, ...header } = history.value
-  const matching = stored.filter((incident) => concerns(incident, subject))
-  if (matching.length === 0) await requireSubject(context, cluster, subject)
+  const isNamed = stored.some((incident) => concerns(incident, subject) && (!subject.node || incident.node))
+  if (!isNamed) await requireSubject(context, cluster, subject)
 
   const nowMs = getClusterTimeMs(cluster, clock)
   const fromMs = nowMs - Math.min(since, HISTORY_RETENTION_MS)

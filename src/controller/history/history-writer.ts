@@ -4,7 +4,6 @@ import { setImmediate as nextTick } from 'node:timers/promises'
 import { isDeepStrictEqual } from 'node:util'
 import { ConfigMapPublisher } from '../../daemon/configmap-publisher.ts'
 import { Job } from '../../daemon/job.ts'
-import { OWN_SPEAKER_LABEL_SELECTOR } from '../../daemon/speaker-pods.ts'
 import {
   countRecentNodeLosses,
   encodeHistory,
@@ -12,17 +11,13 @@ import {
   type IncidentHistory,
   parseHistory,
 } from '../../findings/incident-history.ts'
-import type { KubeApi } from '../../kube/api.ts'
-import { CONFIG_MAPS, PODS } from '../../kube/api-resources.ts'
-import type { LeaderGap } from '../../kube/leader-election.ts'
-import { getObject, listObjects } from '../../kube/objects.ts'
-import type { Clock } from '../../lib/clock.ts'
+import { CONFIG_MAPS } from '../../kube/api-resources.ts'
+import { getObject } from '../../kube/objects.ts'
 import { OperationalError } from '../../lib/errors.ts'
 import type { Log } from '../../lib/log.ts'
 import { runTimeSlice } from '../../lib/steps.ts'
-import { BlackoutVerifier } from './blackout-verifier.ts'
+import { BlackoutVerifier, type BlackoutVerifierOptions } from './blackout-verifier.ts'
 import { boundHistory, expireIncidents } from './bound-history.ts'
-import type { JournalCache } from './journal-cache.ts'
 import { countUnread, hasNewReports, mergeJournals } from './merge-reports.ts'
 import { OrphanCloser, type RecoveryView } from './orphan-closer.ts'
 
@@ -32,18 +27,14 @@ const RETRY_MS = 10_000
 /** Each write replaces the whole object in etcd, so a large one is written less often. */
 const MAX_BYTES_PER_MS = 25
 
-export type HistoryWriterOptions = Readonly<{
-  api: Pick<KubeApi, 'request'>
-  namespace: string
-  journals: Pick<JournalCache, 'list' | 'lastStopMs'>
-  getLeaderGap(): LeaderGap | undefined
-  /** Returns null while the controller does not know the cluster's state. */
-  getRecoveryView(): RecoveryView | null
-  marksDeadNodePods: boolean
-  mayWrite(): boolean
-  clock: Clock
-  log: Log
-}>
+export type HistoryWriterOptions = BlackoutVerifierOptions &
+  Readonly<{
+    /** Returns null while the controller does not know the cluster's state. */
+    getRecoveryView(): RecoveryView | null
+    marksDeadNodePods: boolean
+    mayWrite(): boolean
+    log: Log
+  }>
 
 type StoredHistory = Readonly<{ history: IncidentHistory; data: Record<string, string> }>
 
@@ -57,11 +48,8 @@ export class HistoryWriter {
   #writtenBytes = 0
 
   constructor(options: HistoryWriterOptions) {
-    const { api, namespace } = options
-    const listSpeakerPods = () => listObjects(api, PODS, { namespace, labelSelector: OWN_SPEAKER_LABEL_SELECTOR })
-
     this.#options = options
-    this.#blackouts = new BlackoutVerifier({ ...options, listSpeakerPods })
+    this.#blackouts = new BlackoutVerifier(options)
     this.#publisher = new ConfigMapPublisher({
       ...options,
       name: HISTORY_CONFIG_MAP,
@@ -107,8 +95,8 @@ export class HistoryWriter {
     const context = { nowMs: clock.wallMs(), marksDeadNodePods }
     const since = stored.since ?? new Date(context.nowMs).toISOString()
 
-    const verified = await this.#blackouts.verify(journals.list(), stored)
-    const merged = await runInSlices(mergeJournals({ ...stored, since }, verified, context))
+    const mergeable = await this.#blackouts.listMergeable(stored)
+    const merged = await runInSlices(mergeJournals({ ...stored, since }, mergeable, context))
     const history = await runInSlices(boundHistory(this.#closeAndExpire(merged)))
     const data = encodeHistory(history)
 

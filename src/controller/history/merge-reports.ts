@@ -2,12 +2,12 @@
 /** Merges the speakers' reports into the history. A cursor for each journal ensures that each report is merged once. */
 import {
   type AffectedService,
-  BLACKOUT,
   Incident,
   type IncidentHistory,
   MAX_SERVICES_PER_INCIDENT,
 } from '../../findings/incident-history.ts'
 import type { IncidentJournal } from '../../findings/incident-journal.ts'
+import { BLACKOUT } from '../../findings/incident-text.ts'
 import { parseOrNull } from '../../model/schema.ts'
 
 /** Reports of one cause whose starts are this close describe one incident. */
@@ -47,7 +47,7 @@ export function* mergeJournals(
       if (!report || Date.parse(report.end ?? report.start) > nowMs + MAX_CLOCK_LEAD_MS) continue
 
       missing--
-      const isRefuted = report.cause === BLACKOUT && !report.isStartEstimated
+      const isRefuted = report.cause === BLACKOUT && !report.startEstimate
       if (isRefuted) continue
 
       mergeReport(incidents, report.cause === 'speakerDied' ? { ...report, marksDeadNodePods } : report)
@@ -75,7 +75,10 @@ function mergeReport(incidents: Incident[], report: Incident): void {
   let index = incidents.findIndex(({ id }) => id === report.id)
   if (index < 0) index = incidents.findIndex((incident) => isSameIncident(incident, report))
 
+  // Speakers that start together all report the same blackout.
   const known = incidents[index]
+  if (known?.cause === BLACKOUT) return
+
   const merged = classifyDeath(known ? combine(known, report) : report)
   if (known) incidents[index] = merged
   else incidents.push(merged)

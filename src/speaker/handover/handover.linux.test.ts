@@ -125,7 +125,7 @@ test('a speaker confirms and releases its standby, which needs no API server for
   next.state = null
   void old.handover.release()
   await standingBy
-  assert.equal(next.hasTakenOver, true)
+  assert.deepEqual([next.handover.hasTakenOver, old.handover.hasTakenOver], [true, false])
 })
 
 test('a speaker leaves as usual if its standby is too slow to answer', async (t) => {

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Names and classifies the causes of incidents. */
 import type { AddressMove } from '../../findings/address-move.ts'
-import { BLACKOUT, type Incident } from '../../findings/incident-history.ts'
+import type { Incident } from '../../findings/incident-history.ts'
+import { BLACKOUT } from '../../findings/incident-text.ts'
 import type { Clock } from '../../lib/clock.ts'
 import { explainDeparture, type MoveCause } from '../../plan/move-cause.ts'
 import { CONFIGURATION_CHANGED } from '../../plan/outage-cause.ts'

@@ -94,8 +94,8 @@ export class IncidentRecorder implements Partial<AnnounceDecisionObserver> {
   }
 
   onAllPlanned(state: ClusterState): void {
-    const isFirstSpeaker = !this.#latest && state.speakers.size === 1 && !this.#options.hasTakenOver
-    if (isFirstSpeaker) this.#reportBlackout(state)
+    const startsAlone = !this.#latest && state.speakers.size === 1 && !this.#options.hasTakenOver
+    if (startsAlone) this.#reportBlackout(state)
 
     if (state !== this.#latest?.state) this.#latest = { state, sinceMs: this.#options.clock.monotonicMs() }
     if (state !== this.#compared || this.#planned.size > 0) this.#scheduleComparison()
@@ -122,7 +122,7 @@ export class IncidentRecorder implements Partial<AnnounceDecisionObserver> {
     this.#journal.close()
   }
 
-  /** Reports that no speaker announced until now. Services without Pods count too, because a reboot may have taken those. */
+  /** Reports that no speaker announced until now. Services without Pods count too, because a reboot may have removed those Pods. */
   #reportBlackout({ model }: ClusterState): void {
     const { node, clock, services } = this.#options
     const names = [...services.keys()].filter((key) => {

@@ -21,7 +21,7 @@ export async function prepareOpenFlows(
 ): Promise<Pick<ClientOptions, 'openFlows'>> {
   if (event !== 'power-loss') return {}
 
-  // The servers end before the victim boots, because its server keeps the network namespace of the former Pod.
+  // The servers exit before the victim boots. Its server would otherwise keep the former Pod's network namespace alive.
   for (const node of nodes) {
     const pid = listContainerPids(node, 'echo')[0] ?? assert.fail(`no echo Pod runs on ${node.name}`)
     const script = [join(import.meta.dirname, 'http2-server.ts'), node.name, String(HTTP2_PORT), String(POWER_OFF_MS)]

@@ -89,6 +89,8 @@ export class HistoryStore {
 export class HistoryCluster extends SimSpeakerCluster {
   readonly store = new HistoryStore(this.clock)
   journalWriteCount = 0
+  /** Whether the speakers that are added from now on replace a running one in a handover. */
+  hasHandover = false
 
   override async addSpeaker(number: number, settings?: SpeakerNodeSettings): Promise<SimSpeakerNode> {
     const node = await super.addSpeaker(number, settings)
@@ -106,7 +108,7 @@ export class HistoryCluster extends SimSpeakerCluster {
         services: speaker.services,
         publish,
         isApiUnavailable: () => false,
-        hasTakenOver: false,
+        hasTakenOver: this.hasHandover,
       }),
     )
     return node
