@@ -84,7 +84,7 @@ export function* listSessionChanges(before: Configuration, after: Configuration)
  * Returns whether metallb.io/replaces lets `successor` take over from the pool or peer `old`. Otherwise the webhook
  * admits the successor only once `old` has given up its addresses or sessions.
  */
-export function isHandover(old: Pick<Peer, 'name' | 'overlapsWith'>, successor: KubeObject): boolean {
+export function isReplacement(old: Pick<Peer, 'name' | 'overlapsWith'>, successor: KubeObject): boolean {
   const { name } = successor.metadata
   return [old.name, ...(old.overlapsWith ?? [])].includes(name) || parseReplacedNames(successor).includes(old.name)
 }
@@ -97,7 +97,7 @@ function listPeerVersions({ model, objects }: Configuration): readonly PeerVersi
 
 /** Returns the fields because of which a session is reset when `updated` takes the place of `old`. */
 function listResetFields(old: PeerVersion, updated: PeerVersion): readonly string[] {
-  if (updated.object && !isHandover(old.peer, updated.object)) return ['metadata.name']
+  if (updated.object && !isReplacement(old.peer, updated.object)) return ['metadata.name']
 
   const [oldSpec, newSpec] = [getSpec(old), getSpec(updated)]
   const isEdited = (field: string) => !isDeepStrictEqual(oldSpec[field], newSpec[field])

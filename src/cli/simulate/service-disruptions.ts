@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Finds what the Services lose between two steps of `simulate`: addresses, Layer 2 announcements and routes. */
 
-import { isHandover } from '../../admission/session-changes.ts'
+import { isReplacement } from '../../admission/session-changes.ts'
 import { selectInterfaces } from '../../l2/interface-networks.ts'
 import { splitSentences } from '../../lib/sentences.ts'
 import { getNestedList } from '../../lib/unstructured.ts'
@@ -114,7 +114,7 @@ export function* judgePoolMoves(before: StepSnapshot, after: StepSnapshot): Gene
     for (const [to, takenOver] of Map.groupBy(moved, ({ pool }) => pool)) {
       const old = before.model?.pools.find(({ name }) => name === from)
       const successor = after.objects.find(({ kind, metadata }) => kind === 'IPAddressPool' && metadata.name === to)
-      if (!old || !successor || isHandover(old, successor)) continue
+      if (!old || !successor || isReplacement(old, successor)) continue
 
       const isRequested = takenOver.some(({ service }) => getAnnotation(service, 'address-pool') === to)
       const isAdvertisedByName = after.objects.some(({ spec }) => getNestedList(spec, 'ipAddressPools').includes(to))
