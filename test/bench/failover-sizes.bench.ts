@@ -10,8 +10,11 @@ import { buildTemporaryBundle, formatRunTimes } from './failover-runner.ts'
 import type { FailoverSizesOptions, FailoverSizesResult } from './failover-sizes-worker.ts'
 import { type Measurement, median } from './measurement.ts'
 
-/** While growing to 34, the cluster passes through 32 speakers with a full BFD mesh, which need most of a core. */
-const SIZES = selectByScale({ test: [3, 10], bench: [3, 10, 34], record: [3, 10, 34] })
+/**
+ * The survivor of two speakers has no majority, and so begins a roll call. While growing to 34, the cluster passes
+ * through 32 speakers with a full BFD mesh, which need most of a core.
+ */
+const SIZES = selectByScale({ test: [2, 3, 10], bench: [2, 3, 10, 34], record: [2, 3, 10, 34] })
 
 export async function bench(): Promise<readonly Measurement[]> {
   const crashes = selectByScale({ test: 3, bench: 3, record: 9 })

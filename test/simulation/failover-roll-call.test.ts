@@ -128,6 +128,19 @@ for (const { family, ip } of FAMILIES) {
     }
   })
 
+  test(`the ${family} address of one of two nodes moves for good when that node receives nothing`, async () => {
+    const fixture = await RollCallFixture.start(2, { linkCount: 1 })
+    const [deaf, other] = fixture.listOwnerFirst(ip)
+
+    fixture.begin(fixture.cluster.network.deafen(deaf, FOR_GOOD_MS))
+    await fixture.advance(15_000)
+
+    for (let round = 0; round < 10; round++) {
+      await fixture.advance(1001)
+      fixture.assertOwner(ip, other)
+    }
+  })
+
   for (const { name, lostFromMs, lostMs, isLost } of [
     { name: 'before the roll call got through', lostFromMs: 0, lostMs: 15_000, isLost: () => true },
     {

@@ -167,6 +167,26 @@ test('the larger group takes the addresses of an owner whose cluster port is blo
   await eventually(() => assertSoleResponder(OWNER), TIMEOUT_MS)
 })
 
+test('the survivor of two nodes asks without ARP, so a switch that answers for the dead node delays nothing', async (t) => {
+  const fixture = await buildFixture()
+  t.after(() => fixture.tearDown())
+  for (const node of [OWNER, SECOND]) await fixture.start(node, { flags: [FAST_DETECTOR_FLAG] })
+  await eventually(() => assertSoleResponder(OWNER), TIMEOUT_MS)
+  await sleep(ANNOUNCEMENT_MS)
+  await primeCache()
+
+  const capture = fixture.startProcess('client', 'questions', [...TCPDUMP, 'udp port 7948 or (arp and arp[14:4] = 0)'])
+  await capture.waitForLog('listening on')
+
+  // The owner's kernel then answers with its MAC address, as a switch with ARP suppression does.
+  fixture.speaker(OWNER).signal('SIGKILL')
+  await runIpBatch(OWNER, [`address add ${IPS[0]}/24 dev lan`, `address add ${IPS[1]}/64 dev lan nodad`])
+
+  await eventually(async () => assert.deepEqual(await readCache(), [getLanMac(SECOND)]), TIMEOUT_MS)
+  await capture.waitForLog('.7948')
+  assert.doesNotMatch(capture.log, /ARP/)
+})
+
 test("one node answers each request after the cluster's switch has failed and all speakers have restarted", async (t) => {
   const fixture = await buildFixture()
   t.after(() => fixture.tearDown())

@@ -23,6 +23,7 @@ import { monotonicMs } from '../../../framework/netns/arp-claim-log.ts'
 import { ArpProber } from '../../../framework/netns/arp-prober.ts'
 import { EthernetTap } from '../../../framework/netns/network-namespace.ts'
 import { waitUntil } from '../../../framework/netns/poll.ts'
+import { run } from '../../../framework/netns/run-command.ts'
 
 /** These speakers have no connection forwarding. The 2 s allow for the detection on a busy machine. */
 const MAX_FAILOVER_MS = DETECTOR_GRACE_MS + 2000
@@ -96,6 +97,31 @@ test('the address and its ServiceL2Status fail over when a speaker is killed, an
   await fixture.waitForL2Status('web', 'node-2')
   await fixture.startSpeaker('node-1')
   await prober.waitForSoleOwner(fixture.getMac('node-1'))
+  await fixture.waitForL2Status('web', 'node-1')
+})
+
+test('in a split, both speakers report it, and only the one that answers has a ServiceL2Status', async () => {
+  const waitForSplitReports = (count: number) =>
+    waitForObjects(fixture.server.client, '/apis/metallb.io/v1beta1/namespaces/metallb-system/configurationstates', {
+      holds: (states) =>
+        [...states.values()].filter((state) => /clusterSplit/i.test(JSON.stringify(state))).length === count,
+      what: `${count} speakers report a split`,
+      deadlineMs: 60_000,
+    })
+  const nodes = '{ 192.168.1.11, 192.168.1.12 }'
+  const rule = `type filter hook forward priority 0; ip saddr ${nodes} ip daddr ${nodes} drop;`
+  await fixture.waitForBfdMesh()
+
+  await run(['nft', '-f', '-'], `table bridge split {\nchain forward { ${rule} }\n}`)
+  try {
+    await waitForSplitReports(2)
+    await prober.waitForSoleOwner(fixture.getMac('node-1'))
+    await fixture.waitForL2Status('web', 'node-1')
+  } finally {
+    await run(['nft', 'delete table bridge split'])
+  }
+
+  await waitForSplitReports(0)
   await fixture.waitForL2Status('web', 'node-1')
 })
 
