@@ -320,7 +320,8 @@ test('the history outlives the Events and all our Pods, and tells of each outage
   await t.test(
     'the power loss of all nodes has all Services, and about the duration that the client saw',
     async (step) => {
-      const [{ start = '', end = '', services = [] } = {}, ...others] = await listBlackouts(fixture)
+      const [blackout, ...others] = await listBlackouts(fixture)
+      const { start, end = '', services } = blackout ?? assert.fail()
       assert.deepEqual(others, [], 'the deletion of the Pods is planned')
 
       const recordedMs = Date.parse(end) - Date.parse(start)

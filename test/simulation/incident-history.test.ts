@@ -100,7 +100,7 @@ for (const nodes of [1, 3]) {
     for (const number of numbers) await cluster.restart(number)
     await cluster.advance(SETTLE_MS)
 
-    const [{ start: begin = '', end = '', services = [] } = {}] = listIncidents(cluster)
+    const { start: begin, end = '', services } = listIncidents(cluster)[0] ?? assert.fail()
     assert.deepEqual(summarize(listIncidents(cluster)), ['allSpeakersDown -'])
     assert.equal(Date.parse(begin), Math.floor(fromMs))
     assert.ok(Date.parse(end) >= toMs && Date.parse(end) < toMs + 10_000)

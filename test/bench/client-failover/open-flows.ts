@@ -102,10 +102,9 @@ async function measureUdpFlow(host: string, node: string): Promise<number> {
 /** The same for a client that sends all requests over one HTTP/2 connection, and opens another only if that one fails. */
 async function measureHttp2Client(host: string, node: string): Promise<number> {
   const openSession = () => connectHttp2(`http://${host}:${SERVICE_PORTS.http2}`).on('error', () => {})
-  const request = (session: ClientHttp2Session) => session.request().on('error', () => {})
   const open = async () => {
     const session = openSession()
-    const [answer] = await once(request(session), 'data')
+    const [answer] = await once(sendRequest(session), 'data')
     return [session, answer] as const
   }
   let session = await openFlowTo(node, open, (other) => other.destroy())
@@ -113,10 +112,14 @@ async function measureHttp2Client(host: string, node: string): Promise<number> {
   const watch = new AnswerWatch(node)
   const waitMs = await watch.repeat(() => {
     if (session.destroyed) session = openSession()
-    request(session).on('data', (answer) => watch.record(answer))
+    sendRequest(session).on('data', (answer) => watch.record(answer))
   })
   session.destroy()
   return waitMs
+}
+
+function sendRequest(session: ClientHttp2Session) {
+  return session.request().on('error', () => {})
 }
 
 class AnswerWatch {
