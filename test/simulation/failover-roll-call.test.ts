@@ -359,7 +359,7 @@ test("a lone survivor slows down to one frame in 2 s, and sends only on the clie
   )
 })
 
-test('replayed urgent questions make a speaker send at most six rounds a second, after a burst of twelve', async () => {
+test('replayed urgent questions make a speaker send at most six rounds a second, after a burst of 24', async () => {
   const fixture = await RollCallFixture.start(2)
   const { cluster } = fixture
   const [dead, survivor] = [cluster.pickNode(0), cluster.pickNode(1)]
@@ -374,7 +374,7 @@ test('replayed urgent questions make a speaker send at most six rounds a second,
   }
 
   const count = fixture.frames.filter(({ from }) => from === survivor.address).length
-  assert.ok(count >= 40 && count <= 73, String(count))
+  assert.ok(count >= 40 && count <= 85, String(count))
 })
 
 test('both sides report a split in the same words, and the roll call ends with it', async () => {

@@ -190,3 +190,36 @@ for (const family of ['IPv4', 'IPv6'] as const) {
     assert.deepEqual(exceptions.intersection(new Set(['split brain', 'rejected probes'])), new Set())
   })
 }
+
+test('ControlPlaneSpeaker leaves the VIP to its peers if they declare it dead in a short partition', async () => {
+  await playHistory(CONTROL_PLANE_SIMULATION, {
+    seed: 4396,
+    setup: { nodeCount: 3, family: 'IPv4', rejectsProbes: false, rollCall: 'reliable' },
+    events: [
+      { fault: 'lostPeers', afterMs: 5016, durationMs: 463, target: 146, variant: 45 },
+      { fault: 'apiServerNotReady', afterMs: 299, durationMs: 40108, target: 354, variant: 362 },
+      { fault: 'apiServerNotReady', afterMs: 22, durationMs: 38530, target: 154, variant: 97 },
+      { fault: 'apiServerNotReady', afterMs: 195, durationMs: 765, target: 161, variant: 232 },
+    ],
+  })
+})
+
+test('ControlPlaneSpeaker leaves the VIP to the larger side as soon as that lists it', async () => {
+  await playHistory(CONTROL_PLANE_SIMULATION, {
+    seed: 9574,
+    setup: { nodeCount: 5, family: 'IPv4', rejectsProbes: false, rollCall: 'reliable' },
+    events: [{ fault: 'split', afterMs: 5266, durationMs: 1217, target: 290, variant: 333 }],
+  })
+})
+
+test('ControlPlaneSpeaker does not take the VIP back from its only peer after it has received nothing', async () => {
+  await playHistory(CONTROL_PLANE_SIMULATION, {
+    seed: 161,
+    setup: { nodeCount: 2, family: 'IPv6', rejectsProbes: true, rollCall: 'reliable' },
+    events: [
+      { fault: 'deafness', afterMs: 907, durationMs: 8261, target: 388, variant: 229 },
+      { fault: 'split', afterMs: 9756, durationMs: 320, target: 388, variant: 88 },
+      { fault: 'split', afterMs: 248, durationMs: 2735, target: 321, variant: 299 },
+    ],
+  })
+})

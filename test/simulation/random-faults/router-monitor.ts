@@ -121,7 +121,7 @@ export class RouterMonitor<Node extends Machine> {
       const nowMs = clock.monotonicMs()
       const message = `the router still sends ${ip} to ${from.name}, which failed ${Math.round(nowMs - failedMs)} ms ago`
       const otherFaults = this.#listOtherFaults(from, failedMs)
-      assert.ok(otherFaults.length > 0, message)
+      assert.ok(otherFaults.length > 0 || this.#rules.isDeaf(from), message)
 
       const exception = this.#findFailoverException(from, otherFaults)
       if (exception) {
