@@ -28,6 +28,8 @@ export type Caller = Pick<RollCallMessage, 'sender' | 'instance' | 'sentMs' | 'w
     heardMs: number
     /** The earliest local time at which that frame can have been sent, or -Infinity if nothing dates it. */
     provenMs: number
+    /** Whether it counts this node as a contact, according to its latest echo. */
+    countsThisNode: boolean
     /** The addresses that it has listed, each as of the latest frame that did so. */
     listed: Map<string, Listing>
   }>
@@ -72,13 +74,27 @@ export class CallerTable {
     const provenMs = Math.max(extrapolatedMs, ...ownEchoes.map(readTimeMs))
 
     // A caller that has gained weight, and now plans with this node, may have given addresses back to it.
-    const mayHaveReleased = weight > (before?.weight ?? 0) && ownEchoes.some((echo) => echo >= CONTACT_BIT)
+    const countsThisNode = ownEchoes.some((echo) => echo >= CONTACT_BIT)
+    const mayHaveReleased = weight > (before?.weight ?? 0) && countsThisNode
     const listed = before && !mayHaveReleased ? before.listed : new Map<string, Listing>()
     const countBefore = listed.size
     const listing = { provenMs, weight }
     for (const ip of message.addresses) listed.set(ip, listing)
 
-    const value = { key, sender, instance, sentMs, weight, askMs, link, mac, heardMs: nowMs, provenMs, listed }
+    const value = {
+      key,
+      sender,
+      instance,
+      sentMs,
+      weight,
+      askMs,
+      link,
+      mac,
+      heardMs: nowMs,
+      provenMs,
+      countsThisNode,
+      listed,
+    }
     setEvictingOldest(this.#callers, { key, value, maxSize: MAX_CALLERS })
 
     const isNewlyDated = provenMs > extrapolatedMs && extrapolatedMs === -Infinity

@@ -30,6 +30,8 @@ export type ContactView = Readonly<{
   weight: number
   /** Whether this node may be on the smaller side of a partition. */
   isInDoubt: boolean
+  /** Whether this node has strangers, and exchanges heartbeats with none of them. A partition is then not healing yet. */
+  isApart: boolean
   /** Whether a known speaker was last seen with MetalLB's speaker or an earlier release, which never answer. */
   hasMutePeer: boolean
 }>
@@ -95,7 +97,9 @@ export class ContactTracker {
 
     const members = listAddresses(speakerList.listLivePeers())
     const weight = speakerList.session.isLeaving ? 0 : computeWeight(contacts.size, { isImpaired })
-    return { contacts, strangers, members, weight, isInDoubt, hasMutePeer: this.#mute.size > 0 }
+    const heard = listAddresses(peers.filter(({ name }) => speakerList.getBfdState(name) === 'Up'))
+    const isApart = strangers.size > 0 && strangers.isDisjointFrom(heard)
+    return { contacts, strangers, members, weight, isInDoubt, isApart, hasMutePeer: this.#mute.size > 0 }
   }
 }
 

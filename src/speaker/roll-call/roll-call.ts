@@ -22,10 +22,12 @@ import { areWholeGroups, computeTimers, type LocalSpeaker, listYieldedAddresses 
 
 /** The announcements wait twice this long after an urgent question. It is repeated halfway, in case a frame is lost. */
 const HALF_WAIT_MS = 25
+/** They wait for up to this many intervals while a stranger that was just heard has not answered. */
+const MAX_WAIT_INTERVALS = 2
 /** A speaker slows down when it has asked for this long since the last change, and hears no stranger. */
 const SLOW_DOWN_AFTER_MS = 10_000
 /** Rounds between the regular ones have this budget. It regains one round in every second interval. */
-const MAX_EXTRA_ROUNDS = 12
+const MAX_EXTRA_ROUNDS = 24
 /** The part of that budget which only this speaker's own questions may use, because others' can be replayed. */
 const RESERVED_ROUNDS = 4
 /** After a partition has healed, its sides find each other within this time. */
@@ -164,6 +166,12 @@ export class RollCall {
     // A stranger that hears nobody cannot yield, and will not respond to the correction either.
     if (stranger.weight === 0) correct()
     else clock.after(SETTLE_INTERVALS * this.#timers.intervalMs, correct)
+
+    // The list that tells this node to yield may come after its own next announcement.
+    if (stranger.weight > this.#view.weight) {
+      this.#holdForQuestion()
+      this.#update()
+    }
   }
 
   /** Takes in the memberlist and the callers, yields what they call for, and sends a round if one is due. */
@@ -275,7 +283,18 @@ export class RollCall {
     this.#isQuestionDue = false
     this.#waitTimer?.cancel()
 
+    const askedMs = Math.floor(clock.monotonicMs())
+    const isAnswerMissing = () =>
+      this.#listProvenCallers().some(
+        ({ sender, weight, provenMs }) => this.#view.strangers.has(sender) && weight > 0 && provenMs < askedMs,
+      )
+
     const finish = () => {
+      if (isAnswerMissing() && clock.monotonicMs() - askedMs < MAX_WAIT_INTERVALS * this.#timers.intervalMs) {
+        this.#waitTimer = clock.after(HALF_WAIT_MS, finish)
+        return
+      }
+
       if (!this.#isQuestionDue) this.#ownedBeforeWait = null
       this.#update()
       responder.setHold('rollCall', this.#ownedBeforeWait !== null)

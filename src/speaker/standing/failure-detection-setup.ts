@@ -76,6 +76,11 @@ export async function createFailureDetection(
   const silentLink = new SilentLinkDetector({ ...options, link, speakerList, clock, delaysFailback: failback !== null })
   shutdown.add(silentLink)
 
+  // Two nodes that lose each other may both begin a hold-down. That of a node with a silent link must be the later one.
+  speakerList.onPeerLost(() => {
+    if (speakerList.isAlone && silentLink.isSilent) failback?.returnAfterOutage()
+  })
+
   const detection = { speakerList, link, silentLink, failback, portConflicts, fastPath }
   holdDownWhenUnplugged(detection, options, clock)
   holdDownAfterStartApart(detection)
