@@ -284,6 +284,7 @@ test('with a manual failback, a node that has yielded leaves the addresses where
   fixture.begin(cluster.network.separate([owner, other], 10_000))
   await fixture.advance(9000)
   assert.notDeepEqual(fixture.moves, [])
+  assert.ok(fixture.moves.length < 10, 'the two must not pass their addresses to and fro')
 
   fixture.moves.length = 0
   await fixture.advance(10_000)

@@ -5,7 +5,7 @@ import type { SpeakerList } from '../membership/speaker-list.ts'
 import type { FailbackController } from '../standing/failback.ts'
 import type { RollCall } from './roll-call.ts'
 
-/** While a partition heals, stale gossip can cost a healthy node its contacts for a moment. */
+/** While a partition heals, a node of the larger side can be outweighed for a moment. */
 const MIN_OUTWEIGHED_MS = 1000
 /** After a partition has healed, a node learns within this time that the other side has declared it dead. */
 const MAX_DEATH_NOTICE_MS = 1000
@@ -25,27 +25,40 @@ export function holdDownWhenOutweighed(
   failback: Pick<FailbackController, 'returnAfterOutage'>,
   { responder, speakerList, clock }: HoldDownOptions,
 ): void {
-  let sinceMs = Infinity
-  let hasBegun = false
+  let listedSinceMs = Infinity
   let lighterSideMs = -Infinity
+  let lowestWeights: ReadonlyMap<string, number> = new Map()
+  let hasBegun = false
+
+  // A partition causes only one hold-down. Each one passes addresses to the node's own side, which would pass them back.
+  const begin = () => {
+    if (hasBegun) return
+
+    hasBegun = true
+    failback.returnAfterOutage()
+  }
 
   rollCall.onChange(({ view, strangers }) => {
     const nowMs = clock.monotonicMs()
+    if (strangers.length === 0) hasBegun = false
 
     // A stranger that still counts this node, as one with a mute link does, is heavier only by that mistake.
     const heavier = strangers.filter(({ weight, countsThisNode }) => weight > view.weight && !countsThisNode)
-    if (view.isApart) lighterSideMs = heavier.length > 0 ? nowMs : -Infinity
+    const isListed = heavier.some(({ listed }) => listed.keys().some((ip) => responder.has(ip)))
+    listedSinceMs = isListed ? Math.min(listedSinceMs, nowMs) : Infinity
 
-    const isOutweighed = heavier.some(({ listed }) => listed.keys().some((ip) => responder.has(ip)))
-    sinceMs = isOutweighed ? Math.min(sinceMs, nowMs) : Infinity
+    // A stranger that has gained weight may be merging with this node's side.
+    lowestWeights = new Map(
+      strangers.map(({ key, weight }) => [key, Math.min(weight, lowestWeights.get(key) ?? weight)]),
+    )
+    const isLighterSide = view.isApart && heavier.some(({ key }) => (lowestWeights.get(key) ?? 0) > view.weight)
+    if (view.isApart) lighterSideMs = isLighterSide ? nowMs : -Infinity
 
-    const hadBegun = hasBegun
-    hasBegun = isOutweighed && (hadBegun || view.isApart || nowMs - sinceMs >= MIN_OUTWEIGHED_MS)
-    if (hasBegun && !hadBegun) failback.returnAfterOutage()
+    if (isListed && (isLighterSide || nowMs - listedSinceMs >= MIN_OUTWEIGHED_MS)) begin()
   })
 
   // A short partition can end before the heavier side has listed what it has taken.
   speakerList.onDeclaredDead(() => {
-    if (clock.monotonicMs() - lighterSideMs < MAX_DEATH_NOTICE_MS) failback.returnAfterOutage()
+    if (clock.monotonicMs() - lighterSideMs < MAX_DEATH_NOTICE_MS) begin()
   })
 }
