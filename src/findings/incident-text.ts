@@ -8,7 +8,7 @@ import type { AffectedService, Incident, IncidentHistory } from './incident-hist
 export const BLACKOUT = 'allSpeakersDown'
 
 export const MARK_DEAD_NODE_PODS_ADVICE =
-  "controller.markDeadNodePods was off when a node stopped responding. Set this Helm value to take a dead node's Pods out of their Services within seconds. Until they leave, requests to them fail, also behind an ingress controller."
+  "controller.markDeadNodePods was off when a node stopped responding. Set this Helm value to true to take a dead node's Pods out of their Services within seconds. Until they leave, requests to them fail, also behind an ingress controller."
 
 /** The effects on Services, the most harmful first. */
 const EFFECTS = ['unannounced', 'moved', 'rerouted'] as const
@@ -35,7 +35,10 @@ export function describeDuration({ start, end, startEstimate, isEndEstimated }: 
 export function describeImpact(incident: Incident, nowMs: number): string {
   const { services, omittedServices, count = 1, podsStayedMilliseconds, podsStayedThroughout } = incident
   const byEffect = Map.groupBy(services, ({ effect }) => effect)
-  const clauses = EFFECTS.flatMap((effect) => describeGroup(byEffect.get(effect) ?? [], nowMs))
+  const clauses =
+    incident.cause === BLACKOUT && services.length > 0
+      ? [describeBlackoutImpact(incident, nowMs)]
+      : EFFECTS.flatMap((effect) => describeGroup(byEffect.get(effect) ?? [], nowMs))
 
   if (omittedServices) clauses.push(`${formatPluralizedCount(omittedServices, 'affected Service')} not listed`)
   if (clauses.length === 0) clauses.push('no announcement changed')
@@ -47,6 +50,12 @@ export function describeImpact(incident: Incident, nowMs: number): string {
     clauses.push(`the node's Pods stayed in their Services for ${formatPreciseDuration(podsStayedMilliseconds)}`)
   }
   return clauses.join('; ')
+}
+
+function describeBlackoutImpact(incident: Incident, nowMs: number): string {
+  const { services } = incident
+  const subject = services.length === 1 ? services[0]?.name : `${services.length} Services`
+  return `${subject} unannounced for ${describeDuration(incident, nowMs)}, or until the Pods were back`
 }
 
 /** Says what happened to a Service, without its name: `moved to b, gap 4.78 s`, or `unannounced for 46.00 s`. */

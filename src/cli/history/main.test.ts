@@ -94,6 +94,12 @@ const CASES: readonly (readonly [line: string, arrangements: readonly Arrange[],
   ['history svc/web', [NIGHT], 0, /gap 780 ms; the node.* announcement: at least 1 min \(1 gap not measured\)\./],
   ['history service shop/solo', [NIGHT], 0, /1 incident of shop\/solo .* announcement: 46\.00 s\./],
   ['history svc web', [store([FAILBACK])], 0, /announcement: not known \(1 gap not measured\)\./],
+  [
+    'history svc web',
+    [store([{ ...BLACKOUT, services: [{ name: 'default/web', effect: 'unannounced' }] }])],
+    0,
+    /web unannounced for about 1 min, or until the Pods were back .* leaves out an estimated 1 min without any speaker/,
+  ],
   ['history svc web', [], 0, /^No incident of default\/web since .* announcement: none recorded\. $/],
   [
     'history svc web',

@@ -4,6 +4,7 @@ import type { StoredHistory } from '../../diagnostics/cluster-facts.ts'
 import type { TotalOutage } from '../../diagnostics/total-outage.ts'
 import type { Incident } from '../../findings/incident-history.ts'
 import {
+  BLACKOUT,
   describeDropped,
   describeDuration,
   describeEffect,
@@ -62,10 +63,16 @@ function listNotes(response: HistoryResponse): readonly string[] {
   const { incidents, from, unannounced, possibleIncidents = [] } = response
   const dropped = describeDropped(response, Date.parse(from))
   const possible = formatPluralizedCount(possibleIncidents.length, 'other incident')
+  const blackoutMs = incidents
+    .filter(({ cause }) => cause === BLACKOUT)
+    .reduce((sum, { start, end = start }) => sum + Date.parse(end) - Date.parse(start), 0)
 
   return [
     describeCoverage(response),
     unannounced && `Total time without an announcement: ${describeTotal(unannounced)}.`,
+    unannounced &&
+      blackoutMs > 0 &&
+      `That leaves out an estimated ${formatPreciseDuration(blackoutMs)} without any speaker.`,
     possibleIncidents.length > 0 && `${possible} may have affected this Service. Not all Services could be listed.`,
     dropped,
     incidents.some(({ marksDeadNodePods }) => marksDeadNodePods === false) && MARK_DEAD_NODE_PODS_ADVICE,
