@@ -223,3 +223,14 @@ test('ControlPlaneSpeaker does not take the VIP back from its only peer after it
     ],
   })
 })
+
+test('ControlPlaneSpeaker begins no hold-down when it loses its only peer, which receives nothing', async () => {
+  await playHistory(CONTROL_PLANE_SIMULATION, {
+    seed: 4087,
+    setup: { nodeCount: 2, family: 'IPv4', rejectsProbes: false, rollCall: 'reliable' },
+    events: [
+      { fault: 'deafness', afterMs: 2930, durationMs: 21021, target: 243, variant: 369 },
+      { fault: 'deafness', afterMs: 7963, durationMs: 1980, target: 120, variant: 176 },
+    ],
+  })
+})
