@@ -226,7 +226,12 @@ export class RollCall {
     const hasMetStranger = askedBefore.size > 0 && !heardBefore.isSubsetOf(strangers)
     const hasNewStranger = this.#askedLinks.size > 0 && !strangers.isSubsetOf(before.strangers)
     const hasNewLink = !this.#askedLinks.isSubsetOf(askedBefore)
-    if (hasMetStranger || hasNewStranger || hasNewLink || wasPaused) this.#holdForQuestion()
+
+    // This node is about to take a dead member's addresses, which a heavier stranger may just have taken too.
+    const hasLostMember = !before.members.isSubsetOf(this.#view.members)
+    const mayBeSecond = hasLostMember && this.#listHeardStrangers().some((stranger) => stranger.weight > weight)
+
+    if (hasMetStranger || hasNewStranger || hasNewLink || mayBeSecond || wasPaused) this.#holdForQuestion()
   }
 
   /** Announces again if a stranger begins to hear this node, and asks again if a stranger's weight has changed. */

@@ -11,6 +11,7 @@ import type { Clock, Timer } from '../../lib/clock.ts'
 import { Listeners } from '../../lib/listeners.ts'
 import { decodeSpeakerMetadata } from '../../plan/members/node-meta.ts'
 import type { PlannedService } from '../announce-decision-observer.ts'
+import type { SilentLinkDetector } from '../membership/silent-link.ts'
 import type { SpeakerList } from '../membership/speaker-list.ts'
 import { advanceHoldDown, type HoldDownEvent, INITIAL_HOLD_DOWN_STATE } from './failback-fsm.ts'
 
@@ -22,7 +23,12 @@ const PAUSE_REPORT_DELAY_MS = 250
 /** The memberlist forgets a dead member after this time. */
 const DEAD_MEMBER_RETENTION_MS = 30_000
 
-type FailbackControllerOptions = Readonly<{ node: string; failback: FailbackDelay; clock: Clock }>
+type FailbackControllerOptions = Readonly<{
+  node: string
+  failback: FailbackDelay
+  silentLink: Pick<SilentLinkDetector, 'isSilent'>
+  clock: Clock
+}>
 
 /** Drives failback-fsm.ts, and publishes the node's epoch and hold-down in its memberlist metadata. */
 export class FailbackController {
@@ -45,9 +51,21 @@ export class FailbackController {
 
     speakerList.updateMetadata({ failback: this.#state.published })
     speakerList.onChange(() => {
-      const { session, isLastLossRemote } = speakerList
-      this.#dispatch({ type: 'membersChanged', inherited: session.predecessor?.failback, isLastLossRemote })
+      const isLastLossRemote = speakerList.isLastLossRemote || (speakerList.isAlone && this.#isOnlyPeerDeaf())
+      this.#dispatch({ type: 'membersChanged', inherited: speakerList.session.predecessor?.failback, isLastLossRemote })
     })
+  }
+
+  /** Reports whether the only peer sends heartbeats that say it receives none, although this node's link works. */
+  #isOnlyPeerDeaf(): boolean {
+    const { node, silentLink } = this.#options
+    const [peer, ...others] = this.#speakerList.members().filter(({ name }) => name !== node)
+    return (
+      peer !== undefined &&
+      others.length === 0 &&
+      !silentLink.isSilent &&
+      this.#speakerList.getBfdState(peer.name) === 'Init'
+    )
   }
 
   /**

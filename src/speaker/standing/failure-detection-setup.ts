@@ -62,23 +62,18 @@ export async function createFailureDetection(
   shutdown.add(speakerList)
   shutdown.add(link)
 
+  const delaysFailback = Boolean(options.failback)
+  const silentLink = new SilentLinkDetector({ ...options, link, speakerList, clock, delaysFailback })
   const failback = options.failback
-    ? shutdown.add(new FailbackController(speakerList, { node, clock, failback: options.failback }))
+    ? shutdown.add(new FailbackController(speakerList, { node, clock, silentLink, failback: options.failback }))
     : null
+  shutdown.add(silentLink)
 
   // If this node was cut off when it was declared dead, it had a real outage. Otherwise the peers may have been
   // mistaken.
   speakerList.onDeclaredDead((isCutOff) => {
     if (isCutOff) failback?.returnAfterOutage()
     else failback?.onRefuted()
-  })
-
-  const silentLink = new SilentLinkDetector({ ...options, link, speakerList, clock, delaysFailback: failback !== null })
-  shutdown.add(silentLink)
-
-  // Two nodes that lose each other may both begin a hold-down. That of a node with a silent link must be the later one.
-  speakerList.onPeerLost(() => {
-    if (speakerList.isAlone && silentLink.isSilent) failback?.returnAfterOutage()
   })
 
   const detection = { speakerList, link, silentLink, failback, portConflicts, fastPath }
