@@ -234,3 +234,14 @@ test('ControlPlaneSpeaker begins no hold-down when it loses its only peer, which
     ],
   })
 })
+
+test("ControlPlaneSpeaker leaves a dead owner's VIP to the equal side that has taken it first", async () => {
+  await playHistory(CONTROL_PLANE_SIMULATION, {
+    seed: 1201,
+    setup: { nodeCount: 5, family: 'IPv4', rejectsProbes: false, rollCall: 'reliable' },
+    events: [
+      { fault: 'blackhole', afterMs: 4721, durationMs: 1312, target: 57, variant: 246 },
+      { fault: 'split', afterMs: 7, durationMs: 1202, target: 392, variant: 36 },
+    ],
+  })
+})
