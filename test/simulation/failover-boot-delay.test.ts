@@ -83,6 +83,7 @@ test('a node that has booted does not wait if no other node announces', async ()
   await cluster.start([AFTER_BOOT])
 
   assert.deepEqual(cluster.listOwnedAddresses(cluster.getNode(0)), cluster.ips)
+  await cluster.advance(100) // The missing speakers may answer the roll call.
   assert.deepEqual(watchFindings(cluster.getNode(0)), [])
   assert.equal(
     cluster

@@ -34,6 +34,8 @@ const RESERVED_ROUNDS = 4
 const MERGE_MS = 5000
 /** After this many intervals, one of two speakers that hear each other has yielded a contested address. */
 const SETTLE_INTERVALS = 3
+/** This is longer than a round trip, and shorter than the time between two rounds of an announcement. */
+const MIN_CORRECTION_INTERVAL_MS = 50
 
 export type RollCallOptions = ContactTrackerOptions &
   Readonly<{
@@ -55,6 +57,8 @@ export class RollCall {
   readonly #contacts: ContactTracker
   readonly #channel: RollCallChannel
   readonly #listeners = new Listeners<[result: RollCallResult]>()
+  /** The corrections that are pending or were just sent. */
+  readonly #corrections = new Set<string>()
   #view: ContactView
   #timers = computeTimers(0)
   #model: ConfigModel | null = null
@@ -117,6 +121,11 @@ export class RollCall {
     if (haveMembersChanged) this.#update()
   }
 
+  /** Whether a speaker with which this one has no contact answers its questions. */
+  get hearsStranger(): boolean {
+    return this.#listProvenCallers().some(({ sender }) => this.#view.strangers.has(sender))
+  }
+
   /** Whether the speakers that may be working answer on all of this node's links, so that it knows what to yield. */
   get isComplete(): boolean {
     if (this.#askedLinks.size === 0 || this.#view.hasMutePeer) return false
@@ -157,21 +166,28 @@ export class RollCall {
     const stranger = this.#listHeardStrangers().find((caller) => caller.mac === mac)
     if (!stranger) return
 
+    // The list that tells this node to yield may come after its own next announcement.
+    if (stranger.weight >= this.#view.weight) {
+      this.#holdForQuestion()
+      this.#update()
+    }
+
+    // Two nodes that answered each correction with another one would flood the link.
+    const isDeaf = stranger.weight === 0
+    const key = `${ip} ${isDeaf}`
+    if (this.#corrections.has(key)) return
+    this.#corrections.add(key)
+
     // Conflicts are reported at a limited rate, so all other addresses follow.
     const correct = () => {
       responder.reannounce()
       responder.reannounceAddresses([ip])
+      clock.after(MIN_CORRECTION_INTERVAL_MS, () => this.#corrections.delete(key))
     }
 
-    // A stranger that hears nobody cannot yield, and will not respond to the correction either.
-    if (stranger.weight === 0) correct()
+    // A stranger that hears nobody cannot yield.
+    if (isDeaf) correct()
     else clock.after(SETTLE_INTERVALS * this.#timers.intervalMs, correct)
-
-    // The list that tells this node to yield may come after its own next announcement.
-    if (stranger.weight > this.#view.weight) {
-      this.#holdForQuestion()
-      this.#update()
-    }
   }
 
   /** Takes in the memberlist and the callers, yields what they call for, and sends a round if one is due. */
@@ -227,9 +243,9 @@ export class RollCall {
     const hasNewStranger = this.#askedLinks.size > 0 && !strangers.isSubsetOf(before.strangers)
     const hasNewLink = !this.#askedLinks.isSubsetOf(askedBefore)
 
-    // This node is about to take a dead member's addresses, which a heavier stranger may just have taken too.
+    // This node is about to take a dead member's addresses, which a stranger may just have taken too.
     const hasLostMember = !before.members.isSubsetOf(this.#view.members)
-    const mayBeSecond = hasLostMember && this.#listHeardStrangers().some((stranger) => stranger.weight > weight)
+    const mayBeSecond = hasLostMember && this.#listHeardStrangers().some((stranger) => stranger.weight >= weight)
 
     if (hasMetStranger || hasNewStranger || hasNewLink || mayBeSecond || wasPaused) this.#holdForQuestion()
   }

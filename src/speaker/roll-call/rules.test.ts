@@ -6,7 +6,7 @@ import { areWholeGroups, computeTimers, computeWeight, listYieldedAddresses } fr
 
 function buildCaller(fields: Partial<Caller> & Pick<Caller, 'sender' | 'weight'>): Caller {
   const times = { sentMs: 0, askMs: 0, heardMs: 0, provenMs: 0 }
-  return { key: '', link: 'eth1', mac: '', instance: 0, listed: new Map(), ...times, ...fields }
+  return { key: '', link: 'eth1', mac: '', instance: 0, countsThisNode: false, listed: new Map(), ...times, ...fields }
 }
 
 test('computeTimers keeps up to 800 speakers within 100 regular rounds a second', () => {

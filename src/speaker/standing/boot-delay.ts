@@ -15,6 +15,8 @@ import type { SpeakerList } from '../membership/speaker-list.ts'
 export const BOOT_DELAY_MS = 30_000
 /** The time of a boot is computed from two clocks, so two readings differ slightly. */
 const BOOT_TIME_TOLERANCE_MS = 1000
+/** Running speakers answer the first question of the roll call within this time. */
+const ROLL_CALL_ANSWER_MS = 50
 
 /** Describes the node's latest boot, for which this speaker may have to wait. */
 export type BootRecord = Readonly<{
@@ -84,14 +86,24 @@ export class BootDelay {
     if (waitedBootTimeMs && isSameBoot(waitedBootTimeMs, bootTimeMs)) this.#end()
   }
 
-  /** Marks the first plan as complete. The delay ends at once if no other speaker announces, as when all nodes boot. */
-  markStarted(): void {
+  /** Marks the first plan as complete. The delay ends if no other speaker announces, as when all nodes boot. */
+  markStarted(rollCall: Readonly<{ hearsStranger: boolean }> | null): void {
     if (!this.#timer) return
 
     // On a silent link, this node cannot tell whether there are other speakers.
-    const { speakerList, silentLink } = this.#options
+    const { speakerList, silentLink, clock } = this.#options
     const isOnlySpeaker = speakerList.view()?.speakers.size === 1 && !silentLink.hasStartedApart
-    if (isOnlySpeaker) this.#end()
+    if (!isOnlySpeaker) return
+
+    if (speakerList.session.listMissing().length === 0) {
+      this.#end()
+      return
+    }
+
+    // The missing speakers may be running behind a firewall.
+    clock.after(ROLL_CALL_ANSWER_MS, () => {
+      if (this.#timer && !rollCall?.hearsStranger) this.#end()
+    })
   }
 
   /** Reports the delay once it has left a Service to another node. It may never do so, as beside MetalLB's speakers. */
