@@ -10,6 +10,8 @@ const FAST_FAILOVER_MS = 750
 const FAILOVER_WITH_GRACE_MS = 5250
 /** A stopping speaker answers for at least this long, so its successor must have taken over by then. */
 const SHUTDOWN_OVERLAP_MS = 500
+/** Two speakers that have just got a common key complete their first roll call within this time. */
+const NEW_KEY_MS = 500
 /** The rate limit of a speaker's repeated announcements. */
 const REANNOUNCE_INTERVAL_MS = 30_000
 
@@ -23,7 +25,8 @@ export function buildLayer2MonitorRules(cluster: Layer2Cluster): MonitorRules<Ho
     listPendingFailovers: () => listPendingFailovers(cluster),
     findFailoverException: (from) => findFailoverException(cluster, from),
     isHarmful: (move, faults) => isHarmful(cluster, move, faults),
-    haveDifferentKeys,
+    haveDifferentKeys: (a, b) =>
+      haveDifferentKeys(a, b) || cluster.clock.monotonicMs() - Math.max(a.keyChangedMs, b.keyChangedMs) < NEW_KEY_MS,
     losesRollCall: ({ address }, sinceMs) => {
       const { rollCall, linkCount } = cluster.setup
       return rollCall === 'blocked' || (linkCount === 1 && cluster.network.findLoss(address, sinceMs) > 0)

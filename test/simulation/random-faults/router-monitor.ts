@@ -49,6 +49,8 @@ const DEAF_FAILOVER_MS = 10_000
 const NETWORK_FAULTS: ReadonlySet<FaultKind> = new Set(['partitioned', 'clusterLinkDown', 'blackholed'])
 /** After a partition has healed, its sides find each other within this time. */
 const SPLIT_BRAIN_MS = 5000
+/** The larger group may make its moves only when the partition has healed, within this time. */
+const MERGE_MS = 1000
 /** A node on a silent link probes its peers this long before it sends a round. */
 const PROBE_BEFORE_ROUND_MS = 5
 /** The owner of an address corrects a deaf node's announcement within this time. */
@@ -65,6 +67,8 @@ export class RouterMonitor<Node extends Machine> {
   readonly #loneSurvivors = new Set<Node>()
   /** When each machine was last seen with a network fault during a pause of its speaker. */
   readonly #partitionedInPauseMs = new Map<Node, number>()
+  /** The pairs `A B` of which A reaches more speakers than B, or else the time until which it did. */
+  readonly #largerUntilMs = new Map<string, number>()
 
   constructor(rules: MonitorRules<Node>, context: HistoryContext) {
     this.#rules = rules
@@ -80,6 +84,7 @@ export class RouterMonitor<Node extends Machine> {
   /** Call it after each change of a machine or of the network. */
   update(): void {
     this.#recordFaults()
+    this.#recordGroupSizes()
     this.#updateDeadlines()
   }
 
@@ -96,6 +101,20 @@ export class RouterMonitor<Node extends Machine> {
     const failed = machines.filter((machine) => isOutage(findFault(machine)))
     const [survivor, ...others] = machines.filter((machine) => machine.state === 'running' && !failed.includes(machine))
     if (survivor && others.length === 0 && failed.length >= 2) this.#loneSurvivors.add(survivor)
+  }
+
+  #recordGroupSizes(): void {
+    const { machines, countReachedSpeakers } = this.#rules
+    const sizes = machines.map((machine) => ({ name: machine.name, size: countReachedSpeakers(machine) }))
+
+    for (const a of sizes) {
+      for (const b of sizes) {
+        const pair = `${a.name} ${b.name}`
+        if (a.size > b.size) this.#largerUntilMs.set(pair, Infinity)
+        else if (this.#largerUntilMs.get(pair) === Infinity)
+          this.#largerUntilMs.set(pair, this.#context.clock.monotonicMs())
+      }
+    }
   }
 
   #updateDeadlines(): void {
@@ -210,8 +229,8 @@ export class RouterMonitor<Node extends Machine> {
     const lacksRollCall = this.#rules.losesRollCall(to, (pause?.beginMs ?? nowMs) - SPLIT_BRAIN_MS)
     if ((isApart && lacksRollCall) || this.#rules.haveDifferentKeys?.(from, to)) return 'split brain'
 
-    const { countReachedSpeakers } = this.#rules
-    if (isApart && countReachedSpeakers(to) > countReachedSpeakers(from)) return 'larger group'
+    const wasLarger = nowMs - (this.#largerUntilMs.get(`${to.name} ${from.name}`) ?? -Infinity) < MERGE_MS
+    if (isApart && wasLarger) return 'larger group'
 
     // The last survivor must announce although nobody answers it. A link that returns after the probe looks the same.
     const lastFault = this.#faults.listByMachine(to).findLast(({ kind }) => isOutage(kind))
