@@ -337,6 +337,19 @@ for (const nodeCount of [1, 2, 3]) {
   })
 }
 
+test('a failover within the larger side of a lasting split is as fast as any other', async () => {
+  const fixture = await RollCallFixture.start(5)
+  const { cluster } = fixture
+  const [owner, , , , cutOff] = fixture.listOwnerFirst('10.20.0.1')
+  assert.ok(cutOff)
+  fixture.begin(cluster.network.separate([cutOff], FOR_GOOD_MS))
+  await fixture.advance(20_000)
+
+  cluster.killSpeaker(owner, 'off')
+
+  assert.ok(await cluster.clock.runUntil(() => cluster.clients.lookUp('10.20.0.1') !== owner.name, 600))
+})
+
 test('a majority sends no roll call when a node dies', async () => {
   const fixture = await RollCallFixture.start(3)
 
