@@ -28,7 +28,7 @@ export type Caller = Pick<RollCallMessage, 'sender' | 'instance' | 'sentMs' | 'w
     heardMs: number
     /** The earliest local time at which that frame can have been sent, or -Infinity if nothing dates it. */
     provenMs: number
-    /** Whether it counts this node as a contact, according to its latest echo. */
+    /** Whether it counts this node as a contact, according to its latest round. */
     countsThisNode: boolean
     /** The addresses that it has listed, each as of the latest frame that did so. */
     listed: Map<string, Listing>
@@ -73,9 +73,12 @@ export class CallerTable {
     const extrapolatedMs = before ? Math.min(nowMs, before.provenMs + sentMs - before.sentMs) : -Infinity
     const provenMs = Math.max(extrapolatedMs, ...ownEchoes.map(readTimeMs))
 
+    // Only the first frames of a long list have echoes.
+    const hasContactEcho = ownEchoes.some((echo) => echo >= CONTACT_BIT)
+    const countsThisNode = hasContactEcho || (before?.sentMs === sentMs && before.countsThisNode)
+
     // A caller that has gained weight, and now plans with this node, may have given addresses back to it.
-    const countsThisNode = ownEchoes.some((echo) => echo >= CONTACT_BIT)
-    const mayHaveReleased = weight > (before?.weight ?? 0) && countsThisNode
+    const mayHaveReleased = weight > (before?.weight ?? 0) && hasContactEcho
     const listed = before && !mayHaveReleased ? before.listed : new Map<string, Listing>()
     const countBefore = listed.size
     const listing = { provenMs, weight }

@@ -30,7 +30,7 @@ export type ContactView = Readonly<{
   weight: number
   /** Whether this node may be on the smaller side of a partition. */
   isInDoubt: boolean
-  /** Whether this node has strangers, and exchanges heartbeats with none of them. A partition is then not healing yet. */
+  /** Whether this node has strangers, and exchanges heartbeats with none of them. */
   isApart: boolean
   /** Whether a known speaker was last seen with MetalLB's speaker or an earlier release, which never answer. */
   hasMutePeer: boolean

@@ -30,7 +30,7 @@ export function holdDownWhenOutweighed(
   let lowestWeights: ReadonlyMap<string, number> = new Map()
   let hasBegun = false
 
-  // A partition causes only one hold-down. Each one passes addresses to the node's own side, which would pass them back.
+  // A partition causes only one hold-down. Two nodes of one side would otherwise pass their addresses to and fro.
   const begin = () => {
     if (hasBegun) return
 
@@ -42,7 +42,7 @@ export function holdDownWhenOutweighed(
     const nowMs = clock.monotonicMs()
     if (strangers.length === 0) hasBegun = false
 
-    // A stranger that still counts this node, as one with a mute link does, is heavier only by that mistake.
+    // A stranger with a mute link still counts this node as a contact, which overstates its weight.
     const heavier = strangers.filter(({ weight, countsThisNode }) => weight > view.weight && !countsThisNode)
     const isListed = heavier.some(({ listed }) => listed.keys().some((ip) => responder.has(ip)))
     listedSinceMs = isListed ? Math.min(listedSinceMs, nowMs) : Infinity

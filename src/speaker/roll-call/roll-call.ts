@@ -22,7 +22,7 @@ import { areWholeGroups, computeTimers, type LocalSpeaker, listYieldedAddresses 
 
 /** The announcements wait twice this long after an urgent question. It is repeated halfway, in case a frame is lost. */
 const HALF_WAIT_MS = 25
-/** They wait for up to this many intervals while a stranger that was just heard has not answered. */
+/** They wait for up to this many intervals while a stranger that is known to be running has not answered. */
 const MAX_WAIT_INTERVALS = 2
 /** A speaker slows down when it has asked for this long since the last change, and hears no stranger. */
 const SLOW_DOWN_AFTER_MS = 10_000
@@ -34,7 +34,7 @@ const RESERVED_ROUNDS = 4
 const MERGE_MS = 5000
 /** After this many intervals, one of two speakers that hear each other has yielded a contested address. */
 const SETTLE_INTERVALS = 3
-/** This is longer than a round trip, and shorter than the time between two rounds of an announcement. */
+/** The pause between two corrections of an address is longer than a round trip, and shorter than one between rounds. */
 const MIN_CORRECTION_INTERVAL_MS = 50
 
 export type RollCallOptions = ContactTrackerOptions &
@@ -59,6 +59,8 @@ export class RollCall {
   readonly #listeners = new Listeners<[result: RollCallResult]>()
   /** The corrections that are pending or were just sent. */
   readonly #corrections = new Set<string>()
+  /** The strangers that have been heard as such. A contact that has just died is a stranger, but no rival. */
+  #rivals = new Set<string>()
   #view: ContactView
   #timers = computeTimers(0)
   #model: ConfigModel | null = null
@@ -123,7 +125,7 @@ export class RollCall {
 
   /** Whether a speaker with which this one has no contact answers its questions. */
   get hearsStranger(): boolean {
-    return this.#listProvenCallers().some(({ sender }) => this.#view.strangers.has(sender))
+    return this.#listRivals().length > 0
   }
 
   /** Whether the speakers that may be working answer on all of this node's links, so that it knows what to yield. */
@@ -151,7 +153,10 @@ export class RollCall {
       if (link === undefined || message.sender === config.bind.address) continue
 
       // A contact's addresses are not recorded, because they would delay the failover if it died.
-      const addresses = this.#view.strangers.has(message.sender) ? message.addresses : []
+      const isStranger = this.#view.strangers.has(message.sender)
+      const addresses = isStranger ? message.addresses : []
+      if (isStranger) this.#rivals.add(message.sender)
+
       const isNews = this.#callers.record({ ...message, addresses }, { link, mac, nowMs: clock.monotonicMs() })
       hasNews ||= isNews || message.isUrgent
       this.#isExtraRoundDue ||= message.isUrgent
@@ -167,7 +172,7 @@ export class RollCall {
     if (!stranger) return
 
     // The list that tells this node to yield may come after its own next announcement.
-    if (stranger.weight >= this.#view.weight) {
+    if (stranger.weight >= this.#view.weight && !this.#ownedBeforeWait) {
       this.#holdForQuestion()
       this.#update()
     }
@@ -237,15 +242,16 @@ export class RollCall {
 
     // What a contact listed as a stranger is outdated, and would count again if it stopped.
     this.#callers.forgetListings(contacts)
+    this.#rivals = this.#rivals.intersection(strangers)
 
     // A stranger that has become a contact may still change the plans, for example by beginning a failback hold-down.
     const hasMetStranger = askedBefore.size > 0 && !heardBefore.isSubsetOf(strangers)
     const hasNewStranger = this.#askedLinks.size > 0 && !strangers.isSubsetOf(before.strangers)
     const hasNewLink = !this.#askedLinks.isSubsetOf(askedBefore)
 
-    // This node is about to take a dead member's addresses, which a stranger may just have taken too.
+    // This node is about to take a dead member's addresses, which a rival may just have taken too.
     const hasLostMember = !before.members.isSubsetOf(this.#view.members)
-    const mayBeSecond = hasLostMember && this.#listHeardStrangers().some((stranger) => stranger.weight >= weight)
+    const mayBeSecond = hasLostMember && this.#listRivals().some((rival) => rival.weight >= weight)
 
     if (hasMetStranger || hasNewStranger || hasNewLink || mayBeSecond || wasPaused) this.#holdForQuestion()
   }
@@ -305,10 +311,7 @@ export class RollCall {
     this.#waitTimer?.cancel()
 
     const askedMs = Math.floor(clock.monotonicMs())
-    const isAnswerMissing = () =>
-      this.#listProvenCallers().some(
-        ({ sender, weight, provenMs }) => this.#view.strangers.has(sender) && weight > 0 && provenMs < askedMs,
-      )
+    const isAnswerMissing = () => this.#listRivals().some(({ weight, provenMs }) => weight > 0 && provenMs < askedMs)
 
     const finish = () => {
       if (isAnswerMissing() && clock.monotonicMs() - askedMs < MAX_WAIT_INTERVALS * this.#timers.intervalMs) {
@@ -316,9 +319,16 @@ export class RollCall {
         return
       }
 
+      const ownedBefore = this.#ownedBeforeWait
       if (!this.#isQuestionDue) this.#ownedBeforeWait = null
       this.#update()
       responder.setHold('rollCall', this.#ownedBeforeWait !== null)
+      if (this.#ownedBeforeWait || !this.hearsStranger) return
+
+      // A rival that is still waiting must learn at once what this node takes now.
+      const { answers } = responder
+      const hasGained = answers.listAddresses().some((ip) => !ownedBefore?.has(ip) && !answers.isYielded(ip))
+      if (hasGained) this.#sendRound({ isUrgent: false })
     }
 
     this.#waitTimer = clock.after(HALF_WAIT_MS, () => {
@@ -383,6 +393,10 @@ export class RollCall {
   /** Returns the strangers whose frames have arrived lately. Those may be replays. */
   #listHeardStrangers(): readonly Caller[] {
     return this.#callers.list().filter(({ sender }) => this.#view.strangers.has(sender))
+  }
+
+  #listRivals(): readonly Caller[] {
+    return this.#listProvenCallers().filter(({ sender }) => this.#rivals.has(sender))
   }
 
   #listProvenCallers(): readonly Caller[] {
