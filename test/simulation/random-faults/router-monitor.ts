@@ -105,14 +105,14 @@ export class RouterMonitor<Node extends Machine> {
 
   #recordGroupSizes(): void {
     const { machines, countReachedSpeakers } = this.#rules
+    const nowMs = this.#context.clock.monotonicMs()
     const sizes = machines.map((machine) => ({ name: machine.name, size: countReachedSpeakers(machine) }))
 
     for (const a of sizes) {
       for (const b of sizes) {
         const pair = `${a.name} ${b.name}`
         if (a.size > b.size) this.#largerUntilMs.set(pair, Infinity)
-        else if (this.#largerUntilMs.get(pair) === Infinity)
-          this.#largerUntilMs.set(pair, this.#context.clock.monotonicMs())
+        else if (this.#largerUntilMs.get(pair) === Infinity) this.#largerUntilMs.set(pair, nowMs)
       }
     }
   }
