@@ -164,6 +164,9 @@ test('redispatch keeps working on the first interfaces of a node that has more t
 })
 
 test('redispatch makes at most 10,000 copies a second in a flood', async (t) => {
+  // The agent rewrites its tables once the previous test's interfaces are gone, and that grants a further burst.
+  await node.avoidRemotePod()
+  await eventually(async () => assert.deepEqual(await listRedirectTargets(), ['cali1', 'uplink']), TIMEOUT_MS)
   await node.avoidRemotePod()
   await choosePods({ original: 'remote', copy: 'remote' })
 
