@@ -77,6 +77,7 @@ async function runConnection(
   pauseMs: number | undefined,
 ): Promise<ConnectionRecord> {
   const record: ConnectionRecord = { series, openedMs: Date.now(), closedMs: 0, latencyMs: null }
+  if (pauseMs !== undefined) record.pauseMs = pauseMs
   const socket = connect({ host, port: 80, noDelay: true })
 
   // The socket has its port only after the current tick.

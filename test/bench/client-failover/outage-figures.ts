@@ -21,6 +21,8 @@ const MAX_RETURN_AFFECTED_PERCENT = 1
 const BOUNDED_RETURN_EVENT = 'power-loss'
 
 const MAX_DEAD_POD_RESET_MS = 15_000
+/** A connection with longer pauses is idle. Its wait begins with its next request, and not with the fault. */
+const MAX_SENDING_PAUSE_MS = 500
 /** The figure of each kind of open flow, and its bound in milliseconds. */
 const OPEN_FLOW_FIGURES = [
   ['nodeOff', 'an idle connection is reset', MAX_DEAD_POD_RESET_MS],
@@ -143,7 +145,8 @@ export function buildDeadPodFigures(
     note: `of ${timesMs.length}`,
   })
 
-  const sendingMs = selectOpenAt(connections, [0]).flatMap(({ series, path, broken }) =>
+  const sending = connections.filter(({ pauseMs = 0 }) => pauseMs <= MAX_SENDING_PAUSE_MS)
+  const sendingMs = selectOpenAt(sending, [0]).flatMap(({ series, path, broken }) =>
     hasClusterPolicy(series) && broken && path?.podNode === outage?.node ? broken.atMs : [],
   )
   return [

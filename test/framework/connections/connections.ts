@@ -19,6 +19,8 @@ export type ConnectionRecord = {
   path?: Readonly<{ ingressNode: string; podNode: string }>
   /** Set if an earlier connection of the client to this address had the same source port. */
   hasReusedPort?: true
+  /** The time between the requests of a connection that is held open. */
+  pauseMs?: number
   openedMs: number
   closedMs: number
   /** Time from the first SYN to the first answer, or null if there was none. */
