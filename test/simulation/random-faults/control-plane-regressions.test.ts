@@ -245,3 +245,25 @@ test("ControlPlaneSpeaker leaves a dead owner's VIP to the equal side that has t
     ],
   })
 })
+
+test('ControlPlaneSpeaker announces without the rate limit when the refutation of its death gets through late', async () => {
+  await playHistory(CONTROL_PLANE_SIMULATION, {
+    seed: 2649,
+    setup: { nodeCount: 5, family: 'IPv6', rejectsProbes: false, rollCall: 'reliable' },
+    events: [
+      { fault: 'packetLoss', afterMs: 11_257, durationMs: 20_935, target: 87, variant: 221 },
+      { fault: 'agentExit', afterMs: 10_832, durationMs: 36_205, target: 98, variant: 95 },
+    ],
+  })
+})
+
+test('ControlPlaneSpeaker asks before it announces if no peer answers its gossip after a pause', async () => {
+  await playHistory(CONTROL_PLANE_SIMULATION, {
+    seed: 9568,
+    setup: { nodeCount: 3, family: 'IPv6', rejectsProbes: false, rollCall: 'reliable' },
+    events: [
+      { fault: 'blockedGossipPort', afterMs: 616, durationMs: 21_889, target: 113, variant: 91 },
+      { fault: 'sigstop', afterMs: 48, durationMs: 8585, target: 416, variant: 27 },
+    ],
+  })
+})
