@@ -57,6 +57,11 @@ const POLL_INTERVAL_MS = 25
 export const GOGC_ENV = 'GOGC=400'
 const PORT = 6443
 const ETCD_CLIENT_PORT = 2379
+/** A dry run of this Service needs the allocators of both IP families. */
+const READINESS_SERVICE = {
+  metadata: { name: 'readiness' },
+  spec: { ipFamilyPolicy: 'PreferDualStack', ports: [{ port: 80 }] },
+}
 let serverCount = 0
 
 /**
@@ -276,7 +281,11 @@ export class ApiServer {
   async #isReady(): Promise<boolean> {
     try {
       if ((await this.client.send('GET', '/readyz')).status !== 200) return false
-      return (await this.client.send('GET', '/api/v1/namespaces/default')).status === 200
+      if ((await this.client.send('GET', '/api/v1/namespaces/default')).status !== 200) return false
+
+      // /readyz does not wait for the allocators of cluster IPs. Until they run, this request is answered with 422.
+      const path = '/api/v1/namespaces/default/services?dryRun=All'
+      return (await this.client.send('POST', path, { body: READINESS_SERVICE })).status !== 422
     } catch {
       return false // The server is not listening yet.
     }
