@@ -55,6 +55,8 @@ export class GossipSession {
   #backoffTimer: Timer | undefined
   /** Resolves when the peers have learned about this speaker. */
   #aliveBroadcast: Promise<unknown> = Promise.resolve()
+  /** The number of gossip packets that had arrived when the last `resync` failed, or null if it succeeded. */
+  #receivedAtFailedResync: number | null = null
 
   constructor(gossip: Memberlist, options: GossipSessionOptions) {
     this.#options = options
@@ -117,6 +119,11 @@ export class GossipSession {
     return this.#joinLoop.hasKeyMismatch
   }
 
+  /** Whether no gossip has arrived since a `resync` failed. The members may have declared this node dead long ago. */
+  get isOutOfSync(): boolean {
+    return !this.isAlone && this.#receivedAtFailedResync === this.#gossip.counters().received
+  }
+
   /** Whether any host has ever sent gossip that was encrypted with another key. */
   get hasReceivedUndecryptableGossip(): boolean {
     return this.#gossip.counters().drops.notDecrypted > 0
@@ -151,6 +158,7 @@ export class GossipSession {
 
     const { clock, log } = this.#options
     const isSynced = await awaitWithTimeout(clock, RESYNC_TIMEOUT_MS, this.#gossip.resync())
+    this.#receivedAtFailedResync = isSynced ? null : this.#gossip.counters().received
     if (!isSynced) log.warn('no peer speaker responds; continuing with the previously known members', {})
   }
 

@@ -41,6 +41,8 @@ export class OutageTracker {
   /** The live peers as this node knew them while it was unplugged. */
   #peersBeforeOutage: readonly MemberView[] = []
   #healedMs = -Infinity
+  /** Whether this node has refuted its death since a BFD session last returned. */
+  #hasRefutedDeath = false
 
   constructor(options: OutageTrackerOptions) {
     this.#options = options
@@ -68,6 +70,7 @@ export class OutageTracker {
     }
 
     eventLog.logRefutation(from)
+    this.#hasRefutedDeath = true
 
     // If this node is alone, `onMemberUpdate` schedules the re-announcement when a dead peer returns.
     if (!session.isAlone) reannouncer.request('deathRefuted')
@@ -137,6 +140,12 @@ export class OutageTracker {
       const hasRestarted = wasDead && decodeSpeakerMetadata(meta)?.announces === false
       if (wasDead && !hasRestarted) this.onPartitionHealed()
     }
+  }
+
+  /** A refutation may reach the peers only when the heartbeats do. Until then, they announce this node's addresses. */
+  onSessionRestored(): void {
+    this.#options.reannouncer.request(this.#hasRefutedDeath ? 'partitionHealed' : 'contactRestored')
+    this.#hasRefutedDeath = false
   }
 
   onPartitionHealed(): void {

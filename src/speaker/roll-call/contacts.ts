@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Tells the roll call where this speaker stands in the memberlist. A *contact* is a peer that is alive, whose heartbeats
- * have not stopped, and with which all Services have been planned. Any other known speaker is a *stranger*.
+ * have not stopped, and with which all Services have been planned. Any other known speaker is a *stranger*. A speaker
+ * whose memberlist is out of sync has no contacts.
  */
 import type { MemberView } from '../../gossip/memberlist.ts'
 import { decodeSpeakerMetadata } from '../../plan/members/node-meta.ts'
@@ -72,7 +73,8 @@ export class ContactTracker {
     const expected = missing.union(listAddresses(peers.filter(({ state }) => state !== 'left')))
     const known = expected.union(listAddresses(peers)).union(stillHeard)
     const planned = listAddresses(this.#plannedPeers.filter(({ state }) => state === 'alive'))
-    const contacts = this.#reached.intersection(planned)
+    const { isOutOfSync } = speakerList.session
+    const contacts = isOutOfSync ? new Set<string>() : this.#reached.intersection(planned)
     const strangers = known.difference(contacts)
 
     this.#mute = this.#mute.intersection(known)
@@ -88,7 +90,7 @@ export class ContactTracker {
       expected.size > this.#reached.size &&
       alive.some(({ name }) => speakerList.getBfdState(name) !== null)
     const hasLostCarrier = link.state !== 'up' && expected.size > 0
-    const isInDoubt = expected.size > 2 * this.#reached.size || hasLostAllSessions || hasLostCarrier
+    const isInDoubt = expected.size > 2 * this.#reached.size || hasLostAllSessions || hasLostCarrier || isOutOfSync
 
     // A check of a peer is the first to notice a silent link, but its result is not updated after the peer's death.
     const isCheckUnanswered = speakerList.isCutOff && speakerList.listLivePeers().length > this.#reached.size

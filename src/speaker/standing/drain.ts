@@ -37,7 +37,6 @@ export class Layer2DrainSequencer {
   readonly #clock: Clock
   readonly #onStep: (step: Layer2DrainStep) => void
   #isDrained = false
-  #isOverlapping = false
   /** Set while a drain or an undrain is in progress. */
   #timer: Timer | undefined
 
@@ -71,25 +70,20 @@ export class Layer2DrainSequencer {
     // This drain interrupts an undrain, during which this node has already attracted the traffic. A peer sends new
     // gratuitous ARP/NDP frames only for addresses that it has released first. The peers must therefore see this node
     // as undrained for a moment before the overlap begins.
-    this.#emit({ drained: false, isOverlapping: false })
     this.#timer = this.#clock.after(MIN_UNDRAINED_MS, () => this.#beginOverlap())
+    this.#onStep({ drained: false, isOverlapping: false })
   }
 
   #beginOverlap(): void {
     this.#timer = this.#clock.after(DRAIN_OVERLAP_MS, () => this.finish())
-    this.#emit({ drained: true, isOverlapping: true })
+    this.#onStep({ drained: true, isOverlapping: true })
   }
 
   /** Ends the drain or undrain in progress, without waiting for the rest of its overlap. */
   finish(): void {
     this.#timer?.cancel()
     this.#timer = undefined
-    this.#emit({ drained: this.#isDrained, isOverlapping: false })
-  }
-
-  #emit(step: Layer2DrainStep): void {
-    this.#isOverlapping = step.isOverlapping
-    this.#onStep(step)
+    this.#onStep({ drained: this.#isDrained, isOverlapping: false })
   }
 
   /** Whether this node is to be drained, even if the overlap has not begun or finished yet. */
@@ -97,9 +91,9 @@ export class Layer2DrainSequencer {
     return this.#isDrained
   }
 
-  /** Whether the overlap of a drain is in progress, and not that of an undrain. */
+  /** Whether a drain is in progress, and not an undrain. */
   get isDraining(): boolean {
-    return this.#isDrained && this.#isOverlapping
+    return this.#isDrained && this.#timer !== undefined
   }
 
   close(): void {

@@ -63,8 +63,7 @@ export async function createSpeakerMembership(options: SpeakerMembershipOptions)
   const drain: Layer2DrainSequencer = new Layer2DrainSequencer(clock, (step) => {
     // Gratuitous ARP/NDP from this node would draw the traffic back, and the new owners would not notice. The hold
     // ends in `MembershipCoordinator.onAllPlanned`.
-    const isGivingAddressesAway = step.drained && drain.isDrained // The overlap of an undrain is `drained` too.
-    if (isGivingAddressesAway) responder.setHold('drain', true)
+    if (drain.isDrained) responder.setHold('drain', true)
 
     speakerList.publishDrainStep(step)
     if (step.isOverlapping) return
