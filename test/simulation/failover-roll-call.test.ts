@@ -96,6 +96,39 @@ for (const { family, ip } of FAMILIES) {
     assert.ok(doesOwnerAnswer())
   })
 
+  test(`a speaker that resumes behind a blocked gossip port leaves its ${family} address alone until gossip passes`, async () => {
+    const fixture = await RollCallFixture.start(5)
+    const { cluster } = fixture
+    const [paused] = fixture.listOwnerFirst(ip)
+    fixture.begin(cluster.network.blockGossipPort(paused, 20_000))
+    fixture.begin(cluster.pauseSpeaker(paused, 'stop', 8000))
+    await fixture.advance(7000)
+    const [successor] = fixture.listOwnerFirst(ip)
+
+    await fixture.advance(12_000)
+    fixture.assertOwner(ip, successor)
+    assert.deepEqual(fixture.listMoves(ip), [successor.name])
+
+    await fixture.advance(60_000)
+    fixture.assertOwner(ip, paused)
+    fixture.frames.length = 0
+    await fixture.advance(10_000)
+    assert.deepEqual(fixture.frames, [])
+  })
+
+  test(`a failover of an ${family} address within the larger side of a lasting split is as fast as any other`, async () => {
+    const fixture = await RollCallFixture.start(5)
+    const { cluster } = fixture
+    const [owner, , , , cutOff] = fixture.listOwnerFirst(ip)
+    assert.ok(cutOff)
+    fixture.begin(cluster.network.separate([cutOff], FOR_GOOD_MS))
+    await fixture.advance(20_000)
+
+    cluster.killSpeaker(owner, 'off')
+
+    assert.ok(await cluster.clock.runUntil(() => cluster.clients.lookUp(ip) !== owner.name, 600))
+  })
+
   test(`a speaker that restarts behind a firewall leaves the ${family} address to its only peer`, async () => {
     // Each of the two has the lower address once.
     for (const at of [0, 1]) {
@@ -336,19 +369,6 @@ for (const nodeCount of [1, 2, 3]) {
     assert.deepEqual(fixture.frames, [])
   })
 }
-
-test('a failover within the larger side of a lasting split is as fast as any other', async () => {
-  const fixture = await RollCallFixture.start(5)
-  const { cluster } = fixture
-  const [owner, , , , cutOff] = fixture.listOwnerFirst('10.20.0.1')
-  assert.ok(cutOff)
-  fixture.begin(cluster.network.separate([cutOff], FOR_GOOD_MS))
-  await fixture.advance(20_000)
-
-  cluster.killSpeaker(owner, 'off')
-
-  assert.ok(await cluster.clock.runUntil(() => cluster.clients.lookUp('10.20.0.1') !== owner.name, 600))
-})
 
 test('a majority sends no roll call when a node dies', async () => {
   const fixture = await RollCallFixture.start(3)

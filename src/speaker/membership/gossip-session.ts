@@ -55,8 +55,7 @@ export class GossipSession {
   #backoffTimer: Timer | undefined
   /** Resolves when the peers have learned about this speaker. */
   #aliveBroadcast: Promise<unknown> = Promise.resolve()
-  /** The number of gossip packets that had arrived when the last `resync` failed, or null if it succeeded. */
-  #receivedAtFailedResync: number | null = null
+  #resyncFailedMs = -Infinity
 
   constructor(gossip: Memberlist, options: GossipSessionOptions) {
     this.#options = options
@@ -121,7 +120,7 @@ export class GossipSession {
 
   /** Whether no gossip has arrived since a `resync` failed. The members may have declared this node dead long ago. */
   get isOutOfSync(): boolean {
-    return !this.isAlone && this.#receivedAtFailedResync === this.#gossip.counters().received
+    return !this.isAlone && this.#gossip.heardMs < this.#resyncFailedMs
   }
 
   /** Whether any host has ever sent gossip that was encrypted with another key. */
@@ -158,8 +157,10 @@ export class GossipSession {
 
     const { clock, log } = this.#options
     const isSynced = await awaitWithTimeout(clock, RESYNC_TIMEOUT_MS, this.#gossip.resync())
-    this.#receivedAtFailedResync = isSynced ? null : this.#gossip.counters().received
-    if (!isSynced) log.warn('no peer speaker responds; continuing with the previously known members', {})
+    if (isSynced) return
+
+    this.#resyncFailedMs = clock.monotonicMs()
+    log.warn('no peer speaker responds; continuing with the previously known members', {})
   }
 
   /**

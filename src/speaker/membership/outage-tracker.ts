@@ -142,7 +142,10 @@ export class OutageTracker {
     }
   }
 
-  /** A refutation may reach the peers only when the heartbeats do. Until then, they announce this node's addresses. */
+  /**
+   * A node that could not send has refuted its death in vain. The peers give its addresses back only now, so its
+   * announcements must not wait for the rate limit.
+   */
   onSessionRestored(): void {
     this.#options.reannouncer.request(this.#hasRefutedDeath ? 'partitionHealed' : 'contactRestored')
     this.#hasRefutedDeath = false

@@ -47,9 +47,11 @@ export function testRandomHistories<Setup, Cluster>(options: SearchOptions<Setup
     const last = Math.min(first + SEEDS_PER_TEST - 1, seeds.last)
 
     test(`${title}: seeds ${first} to ${last}`, async (t) => {
-      const exceptions: string[] = []
-      for (let seed = first; seed <= last; seed++) exceptions.push(...(await checkSeed(options, seed)))
+      const byHistory: string[][] = []
+      for (let seed = first; seed <= last; seed++) byHistory.push([...(await checkSeed(options, seed))])
 
+      const exceptions = byHistory.flat()
+      t.diagnostic(`histories with an exception: ${byHistory.filter(({ length }) => length > 0).length}`)
       for (const [name, uses] of Map.groupBy(exceptions, String)) t.diagnostic(`exception "${name}": ${uses.length}`)
     })
   }
