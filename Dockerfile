@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # Defines the container images for linux/amd64 and linux/arm64. The targets are controller, speaker,
-# controller-debug and speaker-debug. tools/build/container-build builds them all; see docs/guides/install.md.
+# controller-debug and speaker-debug. tools/build/container-build builds them all; see docs/guides/build-images.md.
 #
 # Every RUN instruction runs on the build platform and cross-compiles, so the host needs no binfmt_misc handler. The
 # stages that change least often come first. The syntax is limited to what buildah 1.28 (Debian 12) understands.
