@@ -108,8 +108,7 @@ test('the next helm upgrade removes the leftover FRR objects, and no Helm comman
   await runHelm(fixture, HELM, 'upgrade', 'metallb', CHART)
   assert.doesNotMatch(await listNames(leftOvers), /frr-k8s/)
 
-  // Some Helm versions cannot roll back to a release with objects that a newer release keeps
-  // (docs/tutorials/migrate-from-metallb.md).
+  // Some Helm versions cannot roll back to a release with objects that a newer release keeps.
   await runHelm(fixture, HELM, 'rollback', 'metallb', '1', ...ROLLBACK_FLAGS)
   assert.partialDeepStrictEqual((await readPreservedState(fixture)).addresses, initialState.addresses)
 

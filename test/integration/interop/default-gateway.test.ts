@@ -3,7 +3,7 @@
 import '../../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { fetchRouterBfdStatus } from '../../framework/interop/bfd-fixture.ts'
+import { fetchRouterBfdStatus, fetchSpeakerPeer } from '../../framework/interop/bfd-fixture.ts'
 import { eventually } from '../../framework/netns/poll.ts'
 import * as racks from './default-gateway-fixture.ts'
 
@@ -21,6 +21,11 @@ test('one BGPPeer with dynamicAddress serves the clients of two racks', async (t
       assert.ok((await fetchRouterBfdStatus(routers.frr, fixture.ipv4('node-a'))).isUp)
       assert.ok((await fetchRouterBfdStatus(routers.bird, fixture.ipv4('node-b'))).isUp)
     })
+  })
+
+  await t.test("each speaker lists the peer with its gateway's address", async () => {
+    assert.equal((await fetchSpeakerPeer('node-a', 'rack')).address, fixture.ipv4('frr'))
+    assert.equal((await fetchSpeakerPeer('node-b', 'rack')).address, fixture.ipv4('bird'))
   })
 
   await t.test('the last node of a rack keeps a backup route when it is drained', async () => {

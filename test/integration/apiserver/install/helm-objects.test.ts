@@ -122,6 +122,14 @@ test('Helm creates and changes the entries of objects, and never deletes one', a
     assert.deepEqual(listUids(), uids)
   })
 
+  await t.test('a rollback after forgotten values adopts the objects again', () => {
+    helm(['rollback', 'metallb'])
+
+    assert.deepEqual(listUids(), uids)
+    assert.equal(getRange(), SECOND_RANGE)
+    assert.match(helm(['get', 'manifest', 'metallb']), /^kind: BGPPeer$/m)
+  })
+
   await t.test('a rollback to revision 1 deletes nothing, and does not restore the spec of a hook', () => {
     deploy(buildObjects(SECOND_RANGE))
 
