@@ -6,6 +6,7 @@ import '../../../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
 import { X509Certificate } from 'node:crypto'
 import { type TestContext, test } from 'node:test'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { createSelfSignedCertificate } from '../../../../src/lib/x509.ts'
 import { renderChart } from '../../../../tools/generate/render-chart.ts'
 import type { ApiClient, Manifest } from '../../../framework/apiserver/api-client.ts'
@@ -309,11 +310,29 @@ async function testCertificateRotation(t: TestContext): Promise<void> {
     await waitFor(async () => (await dryRunCreate(buildPool('bad', 'x'))).includes('denied the request'))
   })
 
+  const path = `${CONFIGURATIONS}/metallb-webhook-configuration`
+  const type = 'application/json-patch+json'
+
+  await t.test('the controller gives way to another one that keeps injecting its own CA', async () => {
+    const value = Buffer.from('the CA of MetalLB 0.13').toString('base64')
+    const body = [{ op: 'replace', path: '/webhooks/3/clientConfig/caBundle', value }]
+
+    let injections = 0
+    for (let round = 0; round < 20; round++) {
+      if (getNestedField(await client.get(path), 'webhooks', 3, 'clientConfig', 'caBundle') !== value) {
+        await client.request('PATCH', path, { body, type })
+        injections++
+      }
+      await sleep(100)
+    }
+
+    // Each replica may restore the bundle once.
+    assert.ok(injections <= 1 + pods.length, `the CA was injected ${injections} times`)
+  })
+
   await t.test('the controller restores a removed caBundle', async () => {
-    const path = `${CONFIGURATIONS}/metallb-webhook-configuration`
-    const type = 'application/json-patch+json'
     await client.request('PATCH', path, { body: [{ op: 'remove', path: '/webhooks/3/clientConfig/caBundle' }], type })
-    // The Secret that the previous test had refilled may still change.
+    // The Secret that an earlier test has refilled may still change.
     await waitFor(async () => {
       const [object, secret] = [await client.get(path), await client.get(`${SECRETS}/metallb-webhook-cert`)]
       return (
