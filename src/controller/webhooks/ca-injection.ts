@@ -49,6 +49,11 @@ export function hasCaInAllBundles(object: KubeObject, ca: string): boolean {
   return bundles.every((caBundle) => isCertificateInBundle(Buffer.from(caBundle, 'base64').toString(), ca))
 }
 
+/** Returns whether all webhooks of a webhook configuration or CRD have a caBundle, and one lacks the given CA. */
+export function hasForeignBundle(object: KubeObject, ca: string): boolean {
+  return !hasCaInAllBundles(object, ca) && listWebhooks(object).every(({ clientConfig }) => clientConfig.caBundle !== '')
+}
+
 /**
  * Builds a strategic merge patch that sets the caBundle of each webhook to `bundle` where it differs, together with a
  * new secret URL path that authenticates the API server. Returns null if nothing needs to change. Pass '' if the CA

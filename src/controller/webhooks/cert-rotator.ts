@@ -26,6 +26,7 @@ import {
   BGP_PEER_CRD_NAME,
   buildCaInjectionPatch,
   hasCaInAllBundles,
+  hasForeignBundle,
   parseWebhookAuthUrlPath,
   WEBHOOK_CONFIGURATION_NAME,
   WEBHOOK_CONFIGURATION_RESOURCE,
@@ -41,6 +42,11 @@ import {
 } from './certificate-secret.ts'
 
 const RESYNC_INTERVAL_MS = 12 * 3_600_000
+/**
+ * A CA that has replaced ours is overwritten at most this often. MetalLB up to 0.13 has another Secret, so its controller
+ * injects another CA during a revert. Each write to the CRD makes the API server end all watches of BGPPeers.
+ */
+const MIN_RESTORE_INTERVAL_MS = 30_000
 /** The only key in the work queue. */
 const QUEUE_KEY = 'the webhooks'
 /** The same field manager as MetalLB's, so that this controller owns the fields that MetalLB wrote. */
@@ -84,6 +90,10 @@ export class CertRotator {
    */
   #deletedSecretMetadata: Pick<KubeObject['metadata'], 'labels' | 'annotations'> = { labels: {}, annotations: {} }
   #serving: ServingCertificate | null = null
+  /** The CA of the last certificate that the API server has trusted. */
+  #trustedCa: string | null = null
+  /** When a foreign CA was last overwritten, by the kind of the object. */
+  readonly #restoredMs = new Map<string, number>()
   readonly #queue: WorkQueue
 
   constructor(options: CertRotatorOptions) {
@@ -163,7 +173,10 @@ export class CertRotator {
       // The CA is injected first, so that API servers trust the certificate before it is served. The certificate is
       // served even if the injection fails.
       await this.#injectCaBundle().finally(() => this.#serveCertificate())
-      onState(this.#findNotReadyReason())
+
+      const notReadyReason = this.#findNotReadyReason()
+      if (notReadyReason === null) this.#trustedCa = this.#serving?.issuer ?? null
+      onState(notReadyReason)
     } catch (error) {
       // Another replica won the race. The watch will deliver its result.
       if (!hasKubeErrorCode(error, 'conflict', 'alreadyExists')) throw error
@@ -237,9 +250,17 @@ export class CertRotator {
       const patch = object ? buildCaInjectionPatch(object, bundle) : null
       if (!object || patch === null) continue
 
+      const isRestoring = this.#trustedCa !== null && hasForeignBundle(object, this.#trustedCa)
+      const waitMs = (this.#restoredMs.get(resource.kind) ?? -Infinity) + MIN_RESTORE_INTERVAL_MS - clock.monotonicMs()
+      if (isRestoring && waitMs > 0) {
+        this.#queue.addAfter(QUEUE_KEY, waitMs)
+        continue
+      }
+
       const { name } = object.metadata
       const query = { fieldManager: FIELD_MANAGER }
       await patchObject<unknown>(api, resource, { name, query, patch, contentType: STRATEGIC_MERGE_PATCH_CONTENT_TYPE })
+      if (isRestoring) this.#restoredMs.set(resource.kind, clock.monotonicMs())
       log.debug?.('injected the webhook CA bundle', { object: `${resource.kind}/${name}` })
     }
   }
