@@ -51,7 +51,9 @@ export function hasCaInAllBundles(object: KubeObject, ca: string): boolean {
 
 /** Returns whether all webhooks of a webhook configuration or CRD have a caBundle, and one lacks the given CA. */
 export function hasForeignBundle(object: KubeObject, ca: string): boolean {
-  return !hasCaInAllBundles(object, ca) && listWebhooks(object).every(({ clientConfig }) => clientConfig.caBundle !== '')
+  return (
+    !hasCaInAllBundles(object, ca) && listWebhooks(object).every(({ clientConfig }) => clientConfig.caBundle !== '')
+  )
 }
 
 /**
