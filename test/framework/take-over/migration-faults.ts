@@ -130,7 +130,7 @@ async function interruptTakeOver(fixture: MigrationFixture): Promise<void> {
   await assertRevertIsRefused(fixture)
   await assertRoutesFollowPod(fixture, fixture.nodes)
 
-  await runHelm(fixture, HELM, 'upgrade', 'metallb', CHART)
+  await upgradeDuringTakeOver(fixture)
   await finishTakeOver(fixture)
 
   // Helm does not track the objects of a failed upgrade, so the tutorial deletes these.
@@ -148,12 +148,22 @@ async function takeOverWithDeadNode(fixture: MigrationFixture): Promise<void> {
   await assertStallIsReported(fixture, dead)
 
   // A second upgrade must not take the permissions away either.
-  await runHelm(fixture, HELM, 'upgrade', 'metallb', CHART)
+  await upgradeDuringTakeOver(fixture)
   await assertRoutesFollowPod(fixture, others)
 
   await dead.powerOn({ uptimeSeconds: LONG_UPTIME_SECONDS })
   await finishTakeOver(fixture)
   await assertPermissionsAreRemoved(fixture)
+}
+
+/** Runs Helm, and runs it again, as the tutorial says, if the controller has changed the FRR DaemonSet meanwhile. */
+async function upgradeDuringTakeOver(fixture: MigrationFixture): Promise<void> {
+  try {
+    await runHelm(fixture, HELM, 'upgrade', 'metallb', CHART)
+  } catch (error) {
+    assert.match(String(error), /metallb-frr-k8s.*conflict with "metallb-controller"/)
+    await runHelm(fixture, HELM, 'upgrade', 'metallb', CHART)
+  }
 }
 
 /** Moves the only Pod of the Local Service to each of the nodes in turn. The routers and a client must follow it. */
