@@ -267,3 +267,16 @@ test('ControlPlaneSpeaker asks before it announces if no peer answers its gossip
     ],
   })
 })
+
+test('ControlPlaneSpeaker at once corrects an announcement of the previous owner that crosses its own', async () => {
+  await playHistory(CONTROL_PLANE_SIMULATION, {
+    seed: 5392,
+    setup: { nodeCount: 5, family: 'IPv6', rejectsProbes: false, rollCall: 'reliable' },
+    events: [
+      { fault: 'apiServerExit', afterMs: 675, durationMs: 42_334, target: 287, variant: 157 },
+      { fault: 'blackhole', afterMs: 826, durationMs: 314, target: 72, variant: 141 },
+      { fault: 'apiServerExit', afterMs: 164, durationMs: 1258, target: 368, variant: 130 },
+      { fault: 'lostPeers', afterMs: 1882, durationMs: 715, target: 242, variant: 285 },
+    ],
+  })
+})

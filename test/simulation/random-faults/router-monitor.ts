@@ -53,8 +53,10 @@ const SPLIT_BRAIN_MS = 5000
 const MERGE_MS = 1000
 /** A node on a silent link probes its peers this long before it sends a round. */
 const PROBE_BEFORE_ROUND_MS = 5
-/** The owner of an address corrects a deaf node's announcement within this time. */
+/** The owner of an address corrects the announcement of a node that cannot know better within this time. */
 const DEFENCE_MS = 10
+/** Two announcements within this time have crossed on the link. */
+const CROSSING_MS = 1
 
 /** Watches the router's neighbor cache. A violation is thrown from a timer, which ends the history. */
 export class RouterMonitor<Node extends Machine> {
@@ -69,6 +71,8 @@ export class RouterMonitor<Node extends Machine> {
   readonly #partitionedInPauseMs = new Map<Node, number>()
   /** The pairs `A B` of which A reaches more speakers than B, or else the time until which it did. */
   readonly #largerUntilMs = new Map<string, number>()
+  /** The node that each address has last left, and when. */
+  readonly #lastMoves = new Map<string, Readonly<{ from: string; atMs: number }>>()
 
   constructor(rules: MonitorRules<Node>, context: HistoryContext) {
     this.#rules = rules
@@ -78,6 +82,7 @@ export class RouterMonitor<Node extends Machine> {
     rules.clients.onMove = ({ ip, from, to }) => {
       this.update()
       this.#checkBystander({ ip, from: this.#getMachine(from), to: this.#getMachine(to) })
+      this.#lastMoves.set(ip, { from, atMs: context.clock.monotonicMs() })
     }
   }
 
@@ -206,10 +211,12 @@ export class RouterMonitor<Node extends Machine> {
     if (!isBystander || !this.#rules.isHarmful(move, this.#faults)) return
 
     const message = `${to.name} has taken ${ip} from ${from.name}, which has had no fault`
+    const lastMove = this.#lastMoves.get(ip)
+    const hasCrossed = lastMove?.from === to.name && clock.monotonicMs() - lastMove.atMs <= CROSSING_MS
     const exception = this.#findException(move)
     if (exception) {
       recordException(exception)
-    } else if (this.#rules.isDeaf(to)) {
+    } else if (this.#rules.isDeaf(to) || hasCrossed) {
       clock.after(DEFENCE_MS, () => assert.ok(this.#rules.clients.lookUp(ip) !== to.name, message))
     } else {
       clock.after(0, () => assert.fail(message))
