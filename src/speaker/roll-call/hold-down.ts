@@ -11,14 +11,15 @@ const MIN_OUTWEIGHED_MS = 1000
 const MAX_DEATH_NOTICE_MS = 1000
 
 type HoldDownOptions = Readonly<{
-  responder: Pick<L2Responder, 'has'>
+  responder: Pick<L2Responder, 'has' | 'answers'>
   speakerList: Pick<SpeakerList, 'onDeclaredDead'>
   clock: Clock
 }>
 
 /**
- * Begins the failback hold-down when this node has left addresses to a heavier group. The memberlist alone cannot tell
- * which side of a partition has served the clients, so the other one could take the addresses back when it heals.
+ * Begins the failback hold-down when this node has left addresses to a heavier group, or all of them to an equal one. The
+ * memberlist alone cannot tell which side of a partition has served the clients, so the other one could take the addresses
+ * back when it heals.
  */
 export function holdDownWhenOutweighed(
   rollCall: Pick<RollCall, 'onChange'>,
@@ -43,8 +44,13 @@ export function holdDownWhenOutweighed(
     if (strangers.length === 0) hasBegun = false
 
     // A stranger with a mute link still counts this node as a contact, which overstates its weight.
-    const heavier = strangers.filter(({ weight, countsThisNode }) => weight > view.weight && !countsThisNode)
-    const isListed = heavier.some(({ listed }) => listed.keys().some((ip) => responder.has(ip)))
+    const rivals = strangers.filter(({ weight, countsThisNode }) => weight >= view.weight && !countsThisNode)
+    const heavier = rivals.filter(({ weight }) => weight > view.weight)
+
+    // Equals keep what they have, so only one that is left with nothing has been replaced.
+    const { answers } = responder
+    const hasYieldedAll = rivals.length > 0 && answers.listAddresses().every((ip) => answers.isYielded(ip))
+    const isListed = (hasYieldedAll ? rivals : heavier).some(({ listed }) => listed.keys().some((ip) => responder.has(ip)))
     listedSinceMs = isListed ? Math.min(listedSinceMs, nowMs) : Infinity
 
     // A stranger that has gained weight may be merging with this node's side.

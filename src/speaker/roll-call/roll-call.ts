@@ -178,8 +178,8 @@ export class RollCall {
     }
 
     // Two nodes that answered each correction with another one would flood the link.
-    const isDeaf = stranger.weight === 0
-    const key = `${ip} ${isDeaf}`
+    const isLighter = stranger.weight === 0 || stranger.weight < this.#view.weight
+    const key = `${ip} ${isLighter}`
     if (this.#corrections.has(key)) return
     this.#corrections.add(key)
 
@@ -190,8 +190,8 @@ export class RollCall {
       clock.after(MIN_CORRECTION_INTERVAL_MS, () => this.#corrections.delete(key))
     }
 
-    // A stranger that hears nobody cannot yield.
-    if (isDeaf) correct()
+    // Against a lighter stranger, there is nothing to settle.
+    if (isLighter) correct()
     else clock.after(SETTLE_INTERVALS * this.#timers.intervalMs, correct)
   }
 
