@@ -50,7 +50,9 @@ export function holdDownWhenOutweighed(
     // Equals keep what they have, so only one that is left with nothing has been replaced.
     const { answers } = responder
     const hasYieldedAll = rivals.length > 0 && answers.listAddresses().every((ip) => answers.isYielded(ip))
-    const isListed = (hasYieldedAll ? rivals : heavier).some(({ listed }) => listed.keys().some((ip) => responder.has(ip)))
+    const isListed = (hasYieldedAll ? rivals : heavier).some(({ listed }) =>
+      listed.keys().some((ip) => responder.has(ip)),
+    )
     listedSinceMs = isListed ? Math.min(listedSinceMs, nowMs) : Infinity
 
     // A stranger that has gained weight may be merging with this node's side.
