@@ -160,8 +160,12 @@ export class FakeCommandContext implements CommandContext {
     const realDeadlineMs = performance.now() + MAX_REAL_WAIT_MS
     await this.clock.advance(0)
     while (!state.isDone) {
-      assert(this.clock.monotonicMs() < deadlineMs && performance.now() < realDeadlineMs, 'the command did not end')
-      await this.clock.step(this.clock.pendingTimerCount > 0 ? MAX_COMMAND_DURATION_MS : 0)
+      // The clock is not read during real I/O, because a test may advance it with each reading.
+      const hasTimer = this.clock.pendingTimerCount > 0
+      const isOverdue = (hasTimer && this.clock.monotonicMs() >= deadlineMs) || performance.now() >= realDeadlineMs
+      assert(!isOverdue, 'the command did not end')
+
+      await this.clock.step(hasTimer ? MAX_COMMAND_DURATION_MS : 0)
     }
 
     if (this.#interrupted.signal.aborted) this.#interrupted = new AbortController()
