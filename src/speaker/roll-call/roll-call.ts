@@ -190,7 +190,7 @@ export class RollCall {
       clock.after(MIN_CORRECTION_INTERVAL_MS, () => this.#corrections.delete(key))
     }
 
-    // Against a lighter stranger, there is nothing to settle.
+    // A lighter stranger cannot win the address, so the correction need not wait.
     if (isLighter) correct()
     else clock.after(SETTLE_INTERVALS * this.#timers.intervalMs, correct)
   }
